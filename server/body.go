@@ -52,6 +52,10 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 		return nil, problem.New(problem.Malformed, "incomplete request body: %s", err)
 	}
 
+	if len(data) > largeBodyBytes {
+		c.releaseGarbageLimit = limitGarbage()
+	}
+
 	data = textfile.Decode(data) // curl sends a file as it was saved
 	switch {
 	case len(bytes.TrimSpace(data)) == 0:
@@ -67,6 +71,15 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 		return nil, problem.New(problem.Malformed, "invalid JSON: %s%s%s", syntaxErrorPosition(err, data), err, hint)
 	}
 	return data, nil
+}
+
+// releaseBody says that the parsed form of the body is no longer needed. It is called when a handler has returned, and
+// earlier if possible: under limitGarbage, the plan of a large body would take almost twice as long.
+func (c *requestContext) releaseBody() {
+	if c.releaseGarbageLimit != nil {
+		c.releaseGarbageLimit()
+		c.releaseGarbageLimit = nil
+	}
 }
 
 // syntaxErrorPosition returns "line L, column C: " for a JSON syntax error and "" for other errors.
@@ -148,4 +161,13 @@ func scanForDuplicateKeys(d *json.Decoder) error {
 
 	_, err = d.Token() // closing delimiter
 	return err
+}
+
+// encodeUnescaped is like json.Marshal for a part of a body. json.Marshal would replace each "<" with six bytes.
+func encodeUnescaped(value any) ([]byte, error) {
+	var data bytes.Buffer
+	encoder := json.NewEncoder(&data)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(value)
+	return data.Bytes(), err
 }

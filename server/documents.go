@@ -25,6 +25,7 @@ func (c *requestContext) readResource(id model.ID) (*model.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
+	defer c.releaseBody()
 	return parseResource(data, id, true)
 }
 
@@ -86,6 +87,7 @@ func (c *requestContext) readDocuments(role auth.Role) (*model.Set, diag.Diagnos
 // diagnostics include errors, the set may only be used for further validation.
 func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set, diag.Diagnostics, error) {
 	set, diags, err := manifest.LoadRequest(c, manifest.Input{Data: data})
+	c.releaseBody()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -186,7 +188,7 @@ func (s *Server) loadInlineDocuments(c *requestContext, items json.RawMessage) (
 		return nil, nil, nil
 	}
 
-	list, err := json.Marshal(map[string]json.RawMessage{"items": items})
+	list, err := encodeUnescaped(map[string]json.RawMessage{"items": items})
 	if err != nil {
 		return nil, nil, problem.New(problem.Invalid, "invalid items: %s", err)
 	}

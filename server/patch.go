@@ -24,8 +24,10 @@ func (s *Server) patchResource(c *requestContext, col collection) (*response, er
 	if err != nil {
 		return nil, err
 	}
-	patch, err := parsePatch(data)
-	if err != nil {
+	if !bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
+		return nil, problem.New(problem.Malformed, "patch must be a JSON object")
+	}
+	if err := rejectDuplicateKeys(data); err != nil {
 		return nil, err
 	}
 
@@ -40,20 +42,18 @@ func (s *Server) patchResource(c *requestContext, col collection) (*response, er
 		if diags := manifest.CheckPatch(manifest.Input{Data: data}, current); diags.HasErrors() {
 			return nil, loadError(diags)
 		}
-		return patch.applyTo(current)
+
+		// The patch is decoded only now, because CheckPatch limits its size, and applyTo uses it up.
+		patch, err := decodeObject(data)
+		if err != nil {
+			return nil, fmt.Errorf("patching %s: %w", id, err)
+		}
+		return mergePatch(patch).applyTo(current)
 	}})
 }
 
 // mergePatch is a JSON merge patch (RFC 7396).
 type mergePatch map[string]any
-
-func parsePatch(data []byte) (mergePatch, error) {
-	patch, err := decodeObject(data)
-	if err != nil || patch == nil {
-		return nil, problem.New(problem.Malformed, "patch must be a JSON object")
-	}
-	return patch, rejectDuplicateKeys(data)
-}
 
 // decodeObject decodes a JSON object, and keeps the text of its numbers.
 func decodeObject(data []byte) (map[string]any, error) {
@@ -64,7 +64,7 @@ func decodeObject(data []byte) (map[string]any, error) {
 	return object, err
 }
 
-// applyTo returns the patched resource, checked like the body of a PUT.
+// applyTo returns the patched resource, checked like the body of a PUT. It changes the patch.
 func (p mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
 	// A stored external network has values that its other mode rejects. A patch of the mode must not inherit them.
 	spec, _ := p["spec"].(map[string]any)
@@ -82,7 +82,7 @@ func (p mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
 	}
 
 	p.mergeInto(document)
-	patched, err := json.Marshal(document)
+	patched, err := encodeUnescaped(document)
 	if err != nil {
 		return nil, fmt.Errorf("patching %s: %w", r.ID(), err)
 	}
@@ -105,7 +105,7 @@ func (p mergePatch) mergeInto(target map[string]any) {
 		case map[string]any:
 			child, isObject := target[key].(map[string]any)
 			if !isObject {
-				child = map[string]any{}
+				child = value // merging an object into itself only removes its nulls, and saves a copy
 				target[key] = child
 			}
 			mergePatch(value).mergeInto(child)

@@ -54,6 +54,8 @@ func (routes *router) handleWithProgress(rt *route, c *requestContext) (*respons
 	if c.principal.HasGlobalRole(auth.Viewer) {
 		c.Context = progress.WithObserver(c.Context, f.forward)
 	}
+
+	defer c.releaseBody()
 	return rt.handle(c)
 }
 

@@ -41,6 +41,9 @@ type requestContext struct {
 
 	wantsYAML bool // respond with YAML instead of JSON
 	compact   bool // do not indent JSON
+
+	// releaseGarbageLimit is set between readBody and releaseBody, if the body is large.
+	releaseGarbageLimit func()
 }
 
 // response is the result of a successful handler.

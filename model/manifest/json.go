@@ -13,12 +13,12 @@ import (
 )
 
 // parseJSON parses a stream of JSON values into YAML nodes, preserving key order and positions. It
-// returns false if data is not JSON. yaml.v3 cannot be used for this, because it does not support
-// the `\/` escape or surrogate pairs.
-func parseJSON(data []byte) ([]*yaml.Node, bool) {
+// returns false if data is not JSON, and stops when it has more than maxRoots values. yaml.v3 cannot be used
+// for this, because it does not support the `\/` escape or surrogate pairs.
+func parseJSON(data []byte, maxRoots int) ([]*yaml.Node, bool) {
 	p := newJSONParser(data)
 	var roots []*yaml.Node
-	for {
+	for len(roots) <= maxRoots {
 		node, err := p.parseValue()
 		if errors.Is(err, io.EOF) {
 			return roots, true
@@ -28,6 +28,7 @@ func parseJSON(data []byte) ([]*yaml.Node, bool) {
 		}
 		roots = append(roots, node)
 	}
+	return roots, true
 }
 
 func mayBeJSON(data []byte) bool {

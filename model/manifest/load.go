@@ -36,12 +36,8 @@ type Input struct {
 	Data []byte
 }
 
-const (
-	// MaxRequestDocuments limits the documents of a request, and the resources in them.
-	MaxRequestDocuments = 50_000
-	// maxFileDocuments does the same for the inputs of Load. An export of MaxFileSize has about as many.
-	maxFileDocuments = 150_000
-)
+// MaxRequestDocuments limits the documents of a request, and the resources in them.
+const MaxRequestDocuments = 50_000
 
 // Load decodes resources, applies their defaults and checks each of them individually. A document is
 // either a resource or a list: [...], {"items": [...]}, or the kind List of Kubernetes. The diagnostics are sorted by position.
@@ -57,11 +53,11 @@ func Load(inputs ...Input) (*model.Set, diag.Diagnostics) {
 	return l.set, l.finish()
 }
 
-// LoadRequest is like Load for the body of a request. It accepts at most MaxRequestDocuments, and
+// LoadRequest is like Load for the body of a request. It has lower limits, such as MaxRequestDocuments, and
 // returns an error if the context ends.
 func LoadRequest(ctx context.Context, input Input) (*model.Set, diag.Diagnostics, error) {
 	l := newLoader()
-	l.maxDocuments = MaxRequestDocuments
+	l.limits = requestLimits
 	l.canceled = func() bool { return ctx.Err() != nil }
 	l.loadInput(input)
 	if err := ctx.Err(); err != nil {
@@ -91,17 +87,17 @@ type loader struct {
 	fieldCache map[reflect.Type][]string // see fieldNames
 	aliased    volume                    // what aliases have added to the documents so far
 
-	maxDocuments     int
+	limits           limits
 	tooManyDocuments bool
 	canceled         func() bool
 }
 
 func newLoader() *loader {
 	return &loader{
-		set:          &model.Set{},
-		fieldCache:   make(map[reflect.Type][]string),
-		maxDocuments: maxFileDocuments,
-		canceled:     func() bool { return false },
+		set:        &model.Set{},
+		fieldCache: make(map[reflect.Type][]string),
+		limits:     fileLimits,
+		canceled:   func() bool { return false },
 	}
 }
 
@@ -116,14 +112,11 @@ func (l *loader) shouldStop() bool { return l.limitReached() || l.tooManyDocumen
 
 // checkDocumentCount reports whether the input may have that many documents. If not, loading stops.
 func (l *loader) checkDocumentCount(file string, count int) bool {
-	if count <= l.maxDocuments {
+	if count <= l.limits.documents {
 		return true
 	}
 	l.tooManyDocuments = true
-	l.report(diag.Diagnostic{
-		Severity: diag.LevelError, Code: diag.CodeLimit, File: file, Fatal: true,
-		Problem: fmt.Sprintf("input has more than %d documents", l.maxDocuments), Fix: "split it, and apply the parts separately",
-	})
+	l.report(l.limits.rejectDocuments(file)...)
 	return false
 }
 
@@ -134,8 +127,10 @@ func (l *loader) loadInput(input Input) {
 		return
 	}
 
-	chunks := splitChunks(input)
-	if !l.checkDocumentCount(input.Name, len(chunks)) {
+	chunks, diags := splitChunks(input, l.limits)
+	if diags != nil {
+		l.tooManyDocuments = true
+		l.report(diags...)
 		return
 	}
 

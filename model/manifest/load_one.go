@@ -58,43 +58,42 @@ func LoadRule(input Input, acl model.ID) (*model.Rule, diag.Diagnostics) {
 
 // parseSingleDocument returns the only document of the input, or an error.
 func parseSingleDocument(input Input) (document, diag.Diagnostics) {
-	all, diags := parseAllDocuments(input)
+	doc, count, diags := parseLastDocument(input)
 	if diags != nil {
 		return document{}, diags
 	}
-	if len(all) != 1 {
-		return document{}, rejectDocumentCount(input, len(all))
+	if count != 1 {
+		return document{}, diag.Diagnostics{{
+			Severity: diag.LevelError, File: input.Name,
+			Problem: fmt.Sprintf("input contains %d documents", count), Fix: "provide exactly one",
+		}}
 	}
-	return all[0], nil
+	return doc, nil
 }
 
-// parseAllDocuments returns the documents of the input, or the first error.
-func parseAllDocuments(input Input) ([]document, diag.Diagnostics) {
+// parseLastDocument returns the last document of the input and the number of documents, or the first error.
+// It does not keep the other documents, because the limit on values applies to each of them separately.
+func parseLastDocument(input Input) (last document, count int, _ diag.Diagnostics) {
 	input.Data = textfile.Decode(input.Data)
 	if diags := checkEncoding(input); diags != nil {
-		return nil, diags
+		return document{}, 0, diags
 	}
-	chunks := splitChunks(input)
-	if len(chunks) > MaxRequestDocuments {
-		return nil, rejectDocumentCount(input, len(chunks))
+	chunks, diags := splitChunks(input, requestLimits)
+	if diags != nil {
+		return document{}, 0, diags
 	}
 
-	var all []document
 	for _, c := range chunks {
 		docs, diags := c.parseDocuments()
 		if diags != nil {
-			return nil, diags
+			return document{}, 0, diags
 		}
-		all = append(all, docs...)
+		for _, doc := range docs {
+			last = doc
+			count++
+		}
 	}
-	return all, nil
-}
-
-func rejectDocumentCount(input Input, count int) diag.Diagnostics {
-	return diag.Diagnostics{{
-		Severity: diag.LevelError, File: input.Name,
-		Problem: fmt.Sprintf("input contains %d documents", count), Fix: "provide exactly one",
-	}}
+	return last, count, nil
 }
 
 // addDefaultIdentity adds the identifying fields that a resource's document omits.

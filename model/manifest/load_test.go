@@ -171,8 +171,15 @@ func FuzzLoad(f *testing.F) {
 		"#\n  - a: b\n  - ", "&a *a : &b", "[]\n[]"} {
 		f.Add([]byte(seed))
 	}
+	for _, shape := range denseShapes {
+		f.Add(shape.repeat(2000))
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		set, diags := manifest.Load(manifest.Input{Name: "fuzz", Data: data})
+		var set *model.Set
+		var diags diag.Diagnostics
+		allocated := measureAllocation(func() { set, diags = manifest.Load(manifest.Input{Name: "fuzz", Data: data}) })
+		requireBoundedMemory(t, data, allocated)
+
 		if len(set.Resources)+len(diags) == 0 {
 			require.Regexp(t, `(?s)\[.*\]`, string(data), `only an empty list has neither a resource nor a diagnostic`)
 		}

@@ -55,12 +55,13 @@ type chunk struct {
 	file       string
 	lineOffset int // number of lines before the chunk
 	data       []byte
+	limits     limits
 }
 
 // splitChunks splits the input before each "---" line, so that a syntax error in one document does
 // not hide the errors in the next. This is safe because such a line always starts a document, even
-// inside a scalar (YAML 1.2.2, 9.1.2 and 9.2). Chunks without content are omitted.
-func splitChunks(input Input) []chunk {
+// inside a scalar (YAML 1.2.2, 9.1.2 and 9.2). Chunks without content are omitted. It returns an error if there are too many.
+func splitChunks(input Input, limits limits) ([]chunk, diag.Diagnostics) {
 	data := stripVersionDirectives(stripByteOrderMarks(input.Data))
 	var (
 		chunks                 []chunk
@@ -73,7 +74,7 @@ func splitChunks(input Input) []chunk {
 		isMarker := isDocumentMarker(text)
 		if isMarker && inDocument {
 			if hasContent {
-				chunks = append(chunks, chunk{input.Name, startLine, data[start:offset]})
+				chunks = append(chunks, chunk{input.Name, startLine, data[start:offset], limits})
 			}
 			start = offset
 			startLine = line
@@ -86,14 +87,18 @@ func splitChunks(input Input) []chunk {
 			hasContent = hasContent || !isMarker || len(trimmed) > 3 // content can follow a marker, as in "--- {a: b}"
 		}
 
+		if hasContent && len(chunks) == limits.documents {
+			return nil, limits.rejectDocuments(input.Name)
+		}
+
 		offset = offset + len(text)
 		line = line + 1
 	}
 
 	if hasContent {
-		chunks = append(chunks, chunk{input.Name, startLine, data[start:]})
+		chunks = append(chunks, chunk{input.Name, startLine, data[start:], limits})
 	}
-	return chunks
+	return chunks, nil
 }
 
 // isDocumentMarker reports whether a line starts with "---" as a word of its own.
@@ -129,6 +134,10 @@ func stripVersionDirectives(data []byte) []byte {
 // parseDocuments returns the non-null documents up to the first syntax error, and that error.
 func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 	roots, diags := c.parseRoots()
+	if len(roots) > c.limits.documents {
+		return nil, c.limits.rejectDocuments(c.file)
+	}
+
 	for _, root := range roots {
 		if !isNull(root) {
 			docs = append(docs, document{file: c.file, root: root, lineOffset: c.lineOffset})
@@ -140,10 +149,10 @@ func (c chunk) parseDocuments() (docs []document, diags diag.Diagnostics) {
 // parseRoots parses the chunk as JSON, or else as YAML.
 func (c chunk) parseRoots() ([]*yaml.Node, diag.Diagnostics) {
 	if mayBeJSON(c.data) {
-		if diags := c.checkJSONElements(); diags != nil {
+		if diags := c.checkValues(countJSONValues(c.data)); diags != nil {
 			return nil, diags
 		}
-		if roots, isJSON := parseJSON(c.data); isJSON {
+		if roots, isJSON := parseJSON(c.data, c.limits.documents); isJSON {
 			return roots, nil
 		}
 	}

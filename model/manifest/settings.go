@@ -27,17 +27,16 @@ func (s Setting) Reject(problem, fix string) diag.Diagnostic {
 // not empty. The input may be empty. It returns the valid entries in order, and an error for each
 // other entry. The errors do not quote values, which may be misplaced secrets.
 func LoadSettings(input Input, keys []string) ([]Setting, diag.Diagnostics) {
-	docs, diags := parseAllDocuments(input)
-	if len(docs) == 0 {
+	doc, count, diags := parseLastDocument(input)
+	if count == 0 {
 		return nil, diags
 	}
 
 	// If there are several documents, the error points to the last one.
-	doc := docs[len(docs)-1]
 	locate := func(key string, n *yaml.Node) Setting {
 		return Setting{Key: key, Value: n.Value, File: doc.file, Line: doc.lineOffset + n.Line, Column: n.Column}
 	}
-	if len(docs) > 1 {
+	if count > 1 {
 		return nil, diag.Diagnostics{locate("", doc.root).Reject("expected only one document", `remove the line "---" above`)}
 	}
 	if doc.root.Kind != yaml.MappingNode {

@@ -6,6 +6,7 @@
 //	routes    keeps the kernel routes of a routed network
 //	dns       answers the DNS queries of guests
 //	observe   records denied packets, hits and connections
+//	wake      keeps the connections of waiting guests when a gateway moves
 //	httpapi   serves the results, which package client pulls
 //
 // A chassis is OVN's name for a hypervisor. Several installations of ovn-vpc can share one OVN; the owner is the
@@ -37,6 +38,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/routes"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/uplink"
 	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
+	"github.com/ovn-vpc/ovn-vpc/internal/agent/wake"
 	"github.com/ovn-vpc/ovn-vpc/internal/panics"
 	"github.com/ovn-vpc/ovn-vpc/internal/sbdb"
 	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
@@ -51,11 +53,12 @@ const (
 	ServiceRoutes  = sbdb.ServiceRoutes  // keeps the kernel routes of a routed network
 	ServiceDNS     = sbdb.ServiceDNS     // answers the DNS queries of guests
 	ServiceObserve = sbdb.ServiceObserve // records denied packets, hits and connections, if the API is enabled
+	ServiceWake    = "wake"              // keeps the connections of waiting guests when a gateway moves
 )
 
 // ListServices returns the names of all services.
 func ListServices() []string {
-	return []string{ServicePlugs, ServiceUplinks, ServiceRoutes, ServiceDNS, ServiceObserve}
+	return []string{ServicePlugs, ServiceUplinks, ServiceRoutes, ServiceDNS, ServiceObserve, ServiceWake}
 }
 
 // Options configures an Agent. Ready, Registerer, Log and Now are required.
@@ -129,6 +132,7 @@ type Agent struct {
 	routes   *routes.Service
 	dns      *dns.Service
 	observer *observe.Service // nil if it does not run
+	waker    *wake.Service    // nil if it does not run
 	api      *httpapi.Server
 
 	apiURLMu sync.Mutex
@@ -256,6 +260,23 @@ func New(opts Options) (*Agent, error) {
 		}
 	}
 
+	if slices.Contains(opts.Services, ServiceWake) {
+		a.waker, err = wake.New(wake.Options{
+			Southbound: a.opts.Southbound,
+			OVS:        opts.OVS,
+			Host:       opts.Host,
+			Owner:      opts.Owner,
+			Timeout:    opts.Timeout,
+			Registerer: opts.Registerer,
+			Panics:     a.panics,
+			Log:        opts.Log.With("service", ServiceWake),
+			Now:        opts.Now,
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+
 	a.api = a.newAPIServer()
 	return a, nil
 }
@@ -292,6 +313,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	services.Go(func() { a.dns.Run(ctx) })
 	if a.observer != nil {
 		services.Go(func() { a.observer.Run(ctx) })
+	}
+	if a.waker != nil {
+		services.Go(func() { a.waker.Run(ctx) })
 	}
 
 	if a.opts.API.Transport != APIOff {

@@ -25,6 +25,7 @@ const (
 	DNS      Task = "dns"
 	DNSQuery Task = "dns-query"
 	Observe  Task = "observe"
+	Wake     Task = "wake"
 	API      Task = "api"
 )
 
@@ -35,5 +36,5 @@ func ListServerTasks() []Task {
 
 // ListAgentTasks returns the tasks whose counts the agent exports.
 func ListAgentTasks() []Task {
-	return []Task{Startup, Plugs, Uplinks, Routes, DNS, DNSQuery, Observe, API}
+	return []Task{Startup, Plugs, Uplinks, Routes, DNS, DNSQuery, Observe, Wake, API}
 }

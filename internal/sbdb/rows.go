@@ -145,6 +145,28 @@ func (*routedBindingRow) Table() string            { return bindingTable }
 func (r *routedBindingRow) ID() string             { return r.UUID }
 func (r *routedBindingRow) IDs() map[string]string { return r.ExternalIDs }
 
+type addressedBindingRow struct {
+	UUID        string            `ovsdb:"_uuid"`
+	LogicalPort string            `ovsdb:"logical_port"`
+	Type        string            `ovsdb:"type"`
+	Chassis     *string           `ovsdb:"chassis"`
+	Datapath    string            `ovsdb:"datapath"`
+	MAC         []string          `ovsdb:"mac"`
+	ExternalIDs map[string]string `ovsdb:"external_ids"`
+}
+
+func (*addressedBindingRow) Table() string            { return bindingTable }
+func (r *addressedBindingRow) ID() string             { return r.UUID }
+func (r *addressedBindingRow) IDs() map[string]string { return r.ExternalIDs }
+
+type loadBalancerRow struct {
+	baseRow
+	Name string            `ovsdb:"name"`
+	VIPs map[string]string `ovsdb:"vips"`
+}
+
+func (*loadBalancerRow) Table() string { return "Load_Balancer" }
+
 type chassisGroupRow struct {
 	UUID    string   `ovsdb:"_uuid"`
 	Members []string `ovsdb:"ha_chassis"`

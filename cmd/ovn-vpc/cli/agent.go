@@ -47,12 +47,16 @@ The agent also records denied packets and counts the hits of rules, for
 it summarizes the connections of the local guests, for "ovn-vpc connections". That
 summary is kept in a file in --state-dir.
 
+When a gateway moves to another chassis, the agent makes the local guests send a
+packet on each of their outgoing TCP connections. Otherwise a guest that only waits
+for data, as during a download, would lose its connection.
+
 In the southbound database, the agent monitors only its own chassis's ports, the
-ports of the VPCs whose resolvers it runs, one port of each recorded tier, and the
-external networks. The address is taken from --sb, $OVN_SB_DB, or
-external_ids:ovn-remote in Open vSwitch, in that order. --timeout applies to each
-database request. The agent reads a configuration file only if --config or
-$OVN_VPC_CONFIG names it.
+routers of their VPCs, the ports of the VPCs whose resolvers it runs, one port of
+each recorded tier, the gateways and the external networks. The address is taken
+from --sb, $OVN_SB_DB, or external_ids:ovn-remote in Open vSwitch, in that order.
+--timeout applies to each database request. The agent reads a configuration file
+only if --config or $OVN_VPC_CONFIG names it.
 
 The server and the CLI read these records and plug errors from the agent's
 read-only API. With -p, -c and -C, the API uses mutual TLS on the tunnel address.

@@ -5,7 +5,7 @@
 // the zone to find the port of an entry.
 //
 // This file has the interface. kernel.go and userspace.go implement it, and kernel_message.go and
-// userspace_line.go decode one entry for them.
+// userspace_line.go decode one entry for them. established.go has a single read, for package wake.
 package conntrack
 
 import (
@@ -58,10 +58,14 @@ type ScanFunc func(ctx context.Context, visit func(line string), command string,
 
 // Open returns the table of a datapath. datapathType is that of a bridge: "system" or "" for the kernel.
 func Open(datapathType string, scanVSwitchd ScanFunc) (Table, error) {
-	if datapathType == "" || datapathType == "system" {
+	if isKernelDatapath(datapathType) {
 		return openKernelTable()
 	}
 	return newUserspaceTable(datapathType, scanVSwitchd), nil
+}
+
+func isKernelDatapath(datapathType string) bool {
+	return datapathType == "" || datapathType == "system"
 }
 
 // tuple is one direction of a connection.

@@ -155,13 +155,18 @@ func (t *kernelTable) addEnded(entry Entry) {
 
 func (t *kernelTable) Read(ctx context.Context, visit func(Entry)) error {
 	// The dump also ends the entries that have expired.
-	if err := dumpKernelTable(ctx, visit); err != nil {
-		return fmt.Errorf("read the kernel's connection tracking table: %w", err)
+	err := dumpKernelTable(ctx, func(message []byte) {
+		if entry, isWanted := decodeMessage(message); isWanted {
+			visit(entry)
+		}
+	})
+	if err != nil {
+		return err
 	}
 
 	t.mu.Lock()
 	ended := t.ended
-	err := cmp.Or(t.listenErr, t.endedErr)
+	err = cmp.Or(t.listenErr, t.endedErr)
 	t.ended = map[Entry]struct{}{}
 	t.endedErr = nil
 	t.mu.Unlock()
@@ -172,15 +177,16 @@ func (t *kernelTable) Read(ctx context.Context, visit func(Entry)) error {
 	return err
 }
 
-// dumpKernelTable visits the present entries, without holding them all in memory.
-func dumpKernelTable(ctx context.Context, visit func(Entry)) error {
+// dumpKernelTable visits the message of each present entry, without holding them all in memory.
+func dumpKernelTable(ctx context.Context, visit func(message []byte)) error {
 	request := nl.NewNetlinkRequest(unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_GET, unix.NLM_F_DUMP)
 	request.AddData(&nl.Nfgenmsg{NfgenFamily: unix.AF_UNSPEC, Version: nl.NFNETLINK_V0})
 	err := request.ExecuteIter(unix.NETLINK_NETFILTER, unix.NFNL_SUBSYS_CTNETLINK<<8|nl.IPCTNL_MSG_CT_NEW, func(message []byte) bool {
-		if entry, isWanted := decodeMessage(message); isWanted {
-			visit(entry)
-		}
+		visit(message)
 		return ctx.Err() == nil
 	})
-	return cmp.Or(err, ctx.Err())
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return fmt.Errorf("read the kernel's connection tracking table: %w", err)
+	}
+	return nil
 }

@@ -64,26 +64,36 @@ func (t *userspaceTable) Read(ctx context.Context, visit func(Entry)) error {
 	maps.DeleteFunc(t.unconfirmed, func(_ uint64, expiry time.Time) bool { return expiry.Before(start) })
 
 	var end time.Time
-	var parseErr error
-	err := t.scanVSwitchd(ctx, func(text string) {
+	err := t.dump(ctx, func(line dumpLine) {
 		if end.IsZero() {
 			end = time.Now() // ovs-vswitchd answers when the dump is complete
 		}
+		visit(newEntry(line.zone, line.protocol, line.original, line.reply, t.judge(line, start, end)))
+	})
+	if err != nil {
+		return err
+	}
 
+	t.previousStart = start
+	return nil
+}
+
+// dump visits the entries that are neither blocked nor related. It continues after a malformed line, and then returns an error.
+func (t *userspaceTable) dump(ctx context.Context, visit func(dumpLine)) error {
+	var parseErr error
+	err := t.scanVSwitchd(ctx, func(text string) {
 		line, err := parseDumpLine(text)
 		if err != nil {
 			parseErr = fmt.Errorf("ovs-vswitchd shows the connection %q: %w", text, err)
 			return
 		}
 		if line.mark&blockedMark == 0 && !line.isRelated {
-			visit(newEntry(line.zone, line.protocol, line.original, line.reply, t.judge(line, start, end)))
+			visit(line)
 		}
 	}, "dpctl/dump-conntrack", "-m", "-s", t.datapath)
 	if err != nil {
 		return fmt.Errorf("read the connection tracking table of ovs-vswitchd: %w", err)
 	}
-
-	t.previousStart = start
 	return parseErr
 }
 

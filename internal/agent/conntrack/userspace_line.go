@@ -42,7 +42,7 @@ type dumpLine struct {
 
 // tcpInfo is what the datapath knows about the two ends of a TCP connection. See lib/conntrack-tcp.c in Open vSwitch.
 type tcpInfo struct {
-	serverState              string
+	clientState, serverState string
 	clientFlags, serverFlags string
 }
 
@@ -127,6 +127,8 @@ func parseTCPInfo(fields string) tcpInfo {
 		var key, value string
 		key, value, fields = cutField(fields)
 		switch key {
+		case "state_orig":
+			info.clientState = value
 		case "state_reply":
 			info.serverState = value
 		case "flags_orig":

@@ -1,10 +1,10 @@
-// Package openflow reads packets, flow counters and meter features from a bridge of Open vSwitch. It can also add and
-// delete one kind of flow. It implements only the messages for that.
+// Package openflow reads packets, flow counters and meter features from a bridge of Open vSwitch. It can also send
+// packets, and add and delete one kind of flow. It implements only the messages for that.
 //
 // It speaks OpenFlow 1.5.1, as ovn-controller does, with the extensions in Open vSwitch's nicira-ext.h.
 //
-// The entry points are Listen (packet_in.go), DumpFlows (flow.go), ReadMaxMeters (meter.go), and AddRedirect
-// and DeleteFlows (flow_mod.go). Each call has its own connection (conn.go).
+// The entry points are Listen (packet_in.go), DumpFlows (flow.go), ReadMaxMeters (meter.go), SendPackets
+// (packet_out.go), and AddRedirect and DeleteFlows (flow_mod.go). Each call has its own connection (conn.go).
 package openflow
 
 import (
@@ -37,6 +37,7 @@ const (
 	typeGetConfigRequest = 7
 	typeGetConfigReply   = 8
 	typeSetConfig        = 9
+	typePacketOut        = 13
 	typeFlowMod          = 14
 	typeMultipartRequest = 18
 	typeMultipartReply   = 19

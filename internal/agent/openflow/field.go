@@ -15,6 +15,7 @@ import (
 type fieldID uint32
 
 const (
+	fieldInPort              fieldID = 0x8000 << 7
 	fieldMetadata            fieldID = 0x8000<<7 | 2
 	fieldEthernetDestination fieldID = 0x8000<<7 | 3
 	fieldEthernetSource      fieldID = 0x8000<<7 | 4

@@ -33,6 +33,10 @@ const (
 	KeyAttachedMAC = "attached-mac"
 )
 
+// KeyZonePrefix and the name of a logical port form the key in the external_ids of the integration bridge under which
+// ovn-controller publishes the port's connection tracking zone.
+const KeyZonePrefix = "ct-zone-"
+
 // Interface is an interface of a bridge.
 type Interface struct {
 	UUID        string

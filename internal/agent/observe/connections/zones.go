@@ -33,7 +33,6 @@ import (
 // leftovers, and are ignored while they last.
 
 const (
-	zoneKeyPrefix = "ct-zone-"
 	// leftoverMemory is how long a leftover is remembered after it was last read. A dump can skip an entry.
 	leftoverMemory = time.Minute
 )
@@ -115,7 +114,7 @@ func (r *Recorder) readHolders(ctx context.Context) (zoneHolders, *vswitchdb.Bri
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for name, b := range r.bindings {
-		if bridge.ExternalIDs[zoneKeyPrefix+name] == "" {
+		if bridge.ExternalIDs[vswitchdb.KeyZonePrefix+name] == "" {
 			b.leftovers = nil
 			if !b.isLocal && !r.isSuspended {
 				delete(r.bindings, name)
@@ -126,7 +125,7 @@ func (r *Recorder) readHolders(ctx context.Context) (zoneHolders, *vswitchdb.Bri
 	holders := zoneHolders{}
 	for _, iface := range bridge.Interfaces {
 		name := iface.ExternalIDs[vswitchdb.KeyIfaceID]
-		zone, err := strconv.ParseUint(bridge.ExternalIDs[zoneKeyPrefix+name], 10, 16)
+		zone, err := strconv.ParseUint(bridge.ExternalIDs[vswitchdb.KeyZonePrefix+name], 10, 16)
 		b := r.bindings[name]
 		if err != nil || b == nil || !b.isLocal || iface.OFPort <= 0 {
 			continue

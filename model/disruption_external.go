@@ -492,8 +492,12 @@ func (t Transition) listKeptByProtocol(before, after *Service, protocol Protocol
 		flushCommand, formatTupleField("dst", before.Address), number)
 
 	if len(ports) > 0 && t.hasRunningGuest(attachments...) {
+		effect := "continue"
+		if before.Address != after.Address {
+			effect = "may continue or stall"
+		}
 		found = append(found, t.warn("", fix+",ct_tp_dst="+formatOneOrPlaceholder(ports, "PORT"),
-			"established %s connections to %s on port %s may continue or stall", protocol, before.Address, diag.Abbreviate(ports)))
+			"established %s connections to %s on port %s %s", protocol, before.Address, diag.Abbreviate(ports), effect))
 	}
 	if len(backends) > 0 {
 		replies := tupleKey("src", familyOf(before.Address)) + "=" + formatOneOrPlaceholder(backends, "BACKEND")

@@ -257,7 +257,7 @@ type GatewayStatus struct {
 	UplinkFailure       UplinkCause    `json:"uplinkFailure,omitempty" enum:"no-mapping,no-carrier,no-answer,no-route,no-forwarding,no-filter" doc:"Set if the uplink of the active chassis is down."`
 	HasStandby          *bool          `json:"hasStandby,omitempty" doc:"Whether another of the chassis could take over. Absent if the southbound database is not available."`
 	Reason              string         `json:"reason,omitempty" doc:"Why the state is down or unknown, or why a gateway that is up may lose some traffic."`
-	SNATPorts           PortRange      `json:"snatPorts,omitzero" doc:"Source ports of outgoing connections, if services share the SNAT address. Otherwise a connection keeps its source port if that is free."`
+	SNATPorts           PortRange      `json:"snatPorts,omitzero" doc:"Source ports for the outgoing connections whose own port belongs to a service on the SNAT address; before OVN 24.09, for all. Absent without such a service."`
 	UpstreamRoutes      []GatewayRoute `json:"upstreamRoutes,omitempty" doc:"Routes that the upstream router needs to reach the routed tiers. Absent on a routed network."`
 }
 

@@ -10,7 +10,7 @@ import (
 
 // This file decides on which chassis a gateway runs, and warns if a change moves the gateway.
 //
-// A move breaks connections, so a new chassis must not attract the existing gateways. That is what generations
+// A move interrupts traffic, so a new chassis must not attract the existing gateways. That is what generations
 // are for. Suppose that a network starts with hv1 and hv2 (generation 0), and gains hv3 later (generation 1). A
 // gateway from before that change has generation 0, and puts hv3 last. A newer gateway treats all three alike.
 
@@ -108,17 +108,12 @@ func (s *ExternalNetworkSpec) assignGenerations(r *Resource, before View) map[st
 	return joined
 }
 
-// moveFormat returns the format of the warning that a gateway moves. Its arguments are the old and the new chassis.
-func moveFormat(gateway *Resource) string {
-	if gateway.Spec.(*GatewaySpec).usesSNAT() {
-		return "moves from chassis %q to %q, which breaks its SNAT connections and can break those of its services"
-	}
-	return "moves from chassis %q to %q, which briefly interrupts its traffic and can break the connections of its services"
-}
+// moveFormat is the format of the warning that a gateway moves. Its arguments are the old and the new chassis.
+const moveFormat = "moves from chassis %q to %q, which pauses its traffic and can break some connections"
 
 // ListDrainMove returns the effect of a drain that makes the gateway t.Old prefer another chassis.
 func (t Transition) ListDrainMove(from, to string) []Disruption {
-	return t.keepIfRunning([]Disruption{t.warn("", noFix, moveFormat(t.Old), from, to)}, t.listAttachments()...)
+	return t.keepIfRunning([]Disruption{t.warn("", noFix, moveFormat, from, to)}, t.listAttachments()...)
 }
 
 // listMoves returns the effect of a change of its chassis on an existing gateway.
@@ -127,9 +122,9 @@ func (t Transition) listMoves(before, after []string) []Disruption {
 	switch {
 	case before[0] != after[0] && t.isRouted(t.Old.Spec.(*GatewaySpec).Network):
 		const needsAgents = "its routes follow only if the agents on both chassis report: check that with ovn-vpc get chassis, and "
-		return []Disruption{t.warn("spec.chassis", needsAgents+fix, moveFormat(t.Old), before[0], after[0])}
+		return []Disruption{t.warn("spec.chassis", needsAgents+fix, moveFormat, before[0], after[0])}
 	case before[0] != after[0]:
-		return []Disruption{t.warn("spec.chassis", fix, moveFormat(t.Old), before[0], after[0])}
+		return []Disruption{t.warn("spec.chassis", fix, moveFormat, before[0], after[0])}
 	case len(before) == 1 && len(after) > 1:
 		// In a group of several chassis, ovn-controller releases the gateway while it has no BFD session.
 		return []Disruption{t.warn("spec.chassis", fix, "a gateway that gets its first standby chassis can pause for about 2 seconds")}

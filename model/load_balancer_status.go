@@ -56,10 +56,10 @@ func (s *LoadBalancerSpec) status(_ *Resource, _ View, state OVNState) any {
 	return &LoadBalancerStatus{Address: s.Address, Backends: append([]BackendStatus{}, state.Backends...)}
 }
 
-// nextState keeps a backend drained only while it is a backend and has a health check. The server looks only at
-// such backends, so it would never end any other drain. Resource.UpdateState calls this hook.
-func (s *LoadBalancerSpec) nextState(r *Resource, _, _ View, _ bool, _ time.Time) State {
-	var state State
+// nextState remembers the former backends. It keeps a backend drained only while it is a backend and has a health
+// check. The server looks only at such backends, so it would never end any other drain. Resource.UpdateState calls this hook.
+func (s *LoadBalancerSpec) nextState(r *Resource, before, after View, _ bool, _ time.Time) State {
+	state := State{FormerBackends: listFormerBackends(r, WithoutPreconditions(before), WithoutPreconditions(after))}
 	for _, name := range r.State.DrainedBackends {
 		if s.HealthCheck != nil && slices.Contains(s.Backends, name) {
 			state.DrainedBackends = append(state.DrainedBackends, name)

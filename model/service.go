@@ -72,6 +72,13 @@ func (s *Service) DrainedBackends() []Backend {
 	return drained
 }
 
+// HasRangeWith reports whether the spec lists a public port as part of a range.
+func (s *Service) HasRangeWith(port int) bool {
+	return slices.ContainsFunc(s.Resource.Spec.(serviceSpec).listPorts(), func(r servicePorts) bool {
+		return r.First < r.Last && int(r.First) <= port && port <= int(r.Last)
+	})
+}
+
 func (s *Service) listensOn(protocol Protocol, port int) bool {
 	return slices.ContainsFunc(s.Listeners, func(l Listener) bool { return l.Protocol == protocol && l.Port == port })
 }

@@ -13,9 +13,8 @@ import (
 // balancers) on that address. SNATPorts decides. Validation calls checkSNATPorts, and the disruptions hooks of
 // gateways and services call the methods of Transition.
 
-// SNAT and services can share a gateway's address, but not a port: the replies to an outgoing
-// connection would be forwarded to the service's backend. A NAT row has one port range for all
-// protocols, so SNAT gets one range that contains the port of no service.
+// SNAT and services can share a gateway's address, but not a port. A guest whose source port is that of a
+// service gets another one. A NAT row has one port range for all protocols, so that range contains the port of no service.
 const (
 	firstHighPort = 32768
 	firstSNATPort = 1024 // firewalls and servers treat lower source ports specially
@@ -25,23 +24,38 @@ const (
 	MinSNATPorts = 1024
 )
 
-// SNATPorts returns the range to which the services on a gateway's IPv4 address restrict the source
-// ports of its SNAT: 32768-65535 if no service has a port there, and otherwise the largest range from
-// 1024 that no service uses. The gateway must use SNAT. Validation ensures that the range has MinSNATPorts.
+// highPorts are those from which guests usually take their source ports.
+var highPorts = PortRange{firstHighPort, lastSNATPort}
+
+// SNATPorts returns the range from which a gateway's SNAT takes a random port in place of a service's port:
+// 32768-65535 if no service on its IPv4 address has a port there, and otherwise the largest range from 1024 that no
+// service uses. The gateway must use SNAT. Validation ensures that the range has MinSNATPorts.
 //
-// Without such a service the ports are not restricted, and a connection keeps its source port if that
-// is free. NFS and STUN depend on this. With any range, OVN chooses every port at random.
+// All other connections keep their source port if that is free. NFS, STUN and a gateway's move depend on this.
+// Without CanMatchNAT, every connection gets a port of the range.
 func SNATPorts(v View, gateway *Resource) (ports PortRange, isRestricted bool) {
 	used := collectPorts(listSNATServices(v, gateway))
 	if len(used) == 0 {
 		return PortRange{}, false
 	}
 
-	highPorts := PortRange{firstHighPort, lastSNATPort}
 	if !slices.ContainsFunc(used, highPorts.overlaps) {
 		return highPorts, true
 	}
 	return findLargestGap(used), true
+}
+
+// ServicePorts returns the sorted public ports that the services on a gateway's IPv4 address have in one protocol.
+func ServicePorts(v View, gateway *Resource, protocol Protocol) []PortRange {
+	var ranges []PortRange
+	for _, r := range listSNATServices(v, gateway) {
+		for _, ports := range r.Spec.(serviceSpec).listPorts() {
+			if ports.protocol == protocol {
+				ranges = append(ranges, ports.PortRange)
+			}
+		}
+	}
+	return mergePorts(ranges)
 }
 
 // CanMatchNAT reports whether the NAT rows of a northbound schema have a match and a priority. That needs
@@ -123,10 +137,10 @@ func (v *Validator) checkSNATPorts(gateway *Resource) {
 		"use ports that are closer together, or move a service to a floating IP")
 }
 
-// listSNATRestriction returns the effect on a gateway of the first services that share its SNAT address.
-// It does not depend on running guests, because a guest that starts later cannot keep its ports either.
+// listSNATRestriction returns the effect on a gateway of the first services that share its SNAT address, before
+// OVN 24.09. It does not depend on running guests, because a guest that starts later cannot keep its ports either.
 func (t Transition) listSNATRestriction(before, after *Uplink) []Disruption {
-	if len(before.SNATPrefixes()) == 0 || len(after.SNATPrefixes()) == 0 {
+	if CanMatchNAT(t.SchemaVersion) || len(before.SNATPrefixes()) == 0 || len(after.SNATPrefixes()) == 0 {
 		return nil
 	}
 	_, wasRestricted := SNATPorts(t.Before, t.Old)
@@ -137,7 +151,7 @@ func (t Transition) listSNATRestriction(before, after *Uplink) []Disruption {
 
 	service := listSNATServices(t.After, t.New)[0]
 	return []Disruption{t.warn("", "to keep the source ports, move the service to a floating IP",
-		"sharing the address with %s restricts the SNAT ports to %s: new outgoing connections get a random source port, "+
+		"before OVN 24.09, sharing the address with %s restricts the SNAT ports to %s: new outgoing connections get a random source port, "+
 			"which can break NFS and STUN, and established ones break if a service takes their port",
 		service.ID(), ports)}
 }
@@ -159,17 +173,22 @@ func (t Transition) listLostSNATPorts() []Disruption {
 		return nil
 	}
 
-	before, wasRestricted := SNATPorts(t.Before, t.Before.Get(id))
-	if !wasRestricted {
-		return nil // the gateway warns once for all its first services: see listSNATRestriction
+	// Find the ports that outgoing connections are likely to have.
+	likely := highPorts
+	if !CanMatchNAT(t.SchemaVersion) {
+		var wasRestricted bool
+		if likely, wasRestricted = SNATPorts(t.Before, t.Before.Get(id)); !wasRestricted {
+			return nil // the gateway warns once for all its first services: see listSNATRestriction
+		}
 	}
 
-	after, _ := SNATPorts(t.After, t.After.Get(id))
 	for _, ports := range spec.listPorts() {
-		if ports.overlaps(before) && t.hasRunningGuest(t.listSNATUsers(t.Before.Get(id))...) {
+		isNew := !slices.ContainsFunc(ServicePorts(t.Before, t.Before.Get(id), ports.protocol), func(old PortRange) bool {
+			return old.First <= ports.First && ports.Last <= old.Last
+		})
+		if isNew && ports.overlaps(likely) && t.hasRunningGuest(t.listSNATUsers(t.Before.Get(id))...) {
 			return []Disruption{t.warn(ports.field, "reconnect those clients, or move the service to a floating IP",
-				"the SNAT ports of %s change from %s to %s: outgoing connections that use a port of this service break",
-				id, before, after)}
+				"outgoing connections through %s can break if they have a port of this service", id)}
 		}
 	}
 	return nil

@@ -28,6 +28,9 @@ type State struct {
 
 	// DrainedBackends lists the sorted backends that a server has taken out of a load balancer, because its gateway cannot reach them.
 	DrainedBackends []string `json:"drainedBackends,omitempty"`
+	// FormerBackends has the addresses that may still have TCP connections of a load balancer, although it no
+	// longer lists them with that port. The latest come first. See former_backend.go.
+	FormerBackends []netip.Addr `json:"formerBackends,omitempty"`
 
 	// HasFormerMembers is set for good once a member of security groups has given up a MAC in a tier.
 	HasFormerMembers bool `json:"hasFormerMembers,omitempty"`

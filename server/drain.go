@@ -36,13 +36,13 @@ func (s *Server) addDrainRoutes(routes *router) {
 	add(route{
 		path: "/v1/drain", id: "drainChassis",
 		summary: "Move all gateways away from a chassis",
-		description: "Breaks the SNAT connections of the gateways that move. Fails with 422 if no external network " +
+		description: "Pauses the traffic of the gateways that move. Fails with 422 if no external network " +
 			"names the chassis, and with 409 if it is the last usable or working chassis of a network. " + needsAgents,
 	}, (*engine.Engine).Drain)
 	add(route{
 		path: "/v1/undrain", id: "undrainChassis",
 		summary: "Let gateways return to a drained chassis",
-		description: "Breaks the SNAT connections of the gateways that return. They still avoid a chassis whose uplink is down. " +
+		description: "Pauses the traffic of the gateways that return. They still avoid a chassis whose uplink is down. " +
 			needsAgents,
 	}, (*engine.Engine).Undrain)
 }

@@ -3,6 +3,8 @@ package translate
 import (
 	"fmt"
 	"strings"
+
+	"github.com/ovn-vpc/ovn-vpc/nbdb"
 )
 
 // This file goes the other way, from the key of a row back to its meaning. A trace uses it to tell the user
@@ -61,6 +63,19 @@ func describeTierRow(purpose string) string {
 		return "guests can always send DNS queries to the VPC's resolver"
 	case at(toLport, prioResolver):
 		return "guests always receive the answers of the VPC's resolver"
+	}
+	return ""
+}
+
+// DescribeNAT explains the purpose of a NAT row. It returns "" for the rows of floating IPs and of plain SNAT.
+func DescribeNAT(row *nbdb.NAT) string {
+	switch purpose := purposeOf(row.ExternalIDs[KeyKey]); {
+	case strings.HasPrefix(purpose, reassemblyPurpose):
+		return "reassembles the fragmented UDP replies of " + row.LogicalIP
+	case strings.HasPrefix(purpose, formerBackendPurpose):
+		return "lets the former backend " + row.LogicalIP + " finish its connections"
+	case strings.HasPrefix(purpose, resumePurpose):
+		return "lets the connections to " + row.ExternalIP + " continue after the gateway has moved"
 	}
 	return ""
 }

@@ -36,7 +36,7 @@
 // a small spec and its rows, in a VPC "shop" with the prefix 10.0.0.0/16:
 //
 //  1. The core: vpc.go, tier.go, attachment.go and acl.go.
-//  2. The way out: external_network.go, gateway.go, guard.go, floating_ip.go, service.go and reassembly.go.
+//  2. The way out: external_network.go, gateway.go, guard.go, floating_ip.go, service.go, snat.go and reply.go.
 //  3. Routing: route.go, tier_route.go, virtual_ip.go and peering.go.
 //  4. Groups: address_group.go and security_group.go.
 //

@@ -9,7 +9,6 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
-	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // A Gateway connects a router to the switch of an external network, here 203.0.113.0/24:
@@ -22,7 +21,7 @@ import (
 //	Logical_Switch_Port          shop/gateway.internet/rtr  on the switch "external.public"
 //	HA_Chassis_Group             shop/gateway.internet      the chassis that can host the port, by priority
 //	Logical_Router_Static_Route  0.0.0.0/0 via 203.0.113.1
-//	NAT                          snat, logical_ip=10.0.0.0/16, external_ip=203.0.113.10
+//	NAT                          snat, logical_ip=10.0.0.0/16, external_ip=203.0.113.10; see snat.go
 //	ACL                          the guard; see guard.go
 //
 // A private gateway has a router of its own in between:
@@ -82,28 +81,6 @@ func (b *builder) addGateway(spec *model.GatewaySpec) {
 	b.addGuard(uplink)
 	b.addStandbyGuard(b.resource)
 	b.addPacketTooBigRows(uplink)
-}
-
-// addSNAT translates the sources in a prefix to the gateway's IPv4 address.
-func (b *builder) addSNAT(uplink *model.Uplink, router string, sources netip.Prefix) {
-	nat := &nbdb.NAT{
-		Type:       nbdb.NATTypeSNAT,
-		ExternalIP: uplink.Spec.Address(model.IPv4).String(),
-		LogicalIP:  sources.String(),
-	}
-
-	// A connection whose source port equals the port of a service would get no replies.
-	if ports, isRestricted := model.SNATPorts(b.view, b.resource); isRestricted {
-		nat.ExternalPortRange = ports.String()
-	}
-
-	// From OVN 24.09, the row also tracks the packets that enter the prefix. Suppose that a UDP service sends to
-	// its client first, as after a failover. That packet gets an SNAT entry, with which the client's packets
-	// clash, so the kernel drops them. With this match, the row no longer applies to the client's packets.
-	if model.CanMatchNAT(b.SchemaVersion) {
-		nat.Match = match.Render(matchSource(sources))
-	}
-	b.addNAT(router, b.rowKey("snat/"+sources.String()), nat)
 }
 
 // addUplinkRoutes adds the static routes that lead to the external network.

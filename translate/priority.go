@@ -135,5 +135,10 @@ const (
 // numRulePriorities is the number of priorities available to rules.
 const numRulePriorities = prioRules - prioDefault
 
-// prioFloatingNAT is the priority of a floating IP's NAT row. It overrides the gateway's SNAT rows, which have 0.
-const prioFloatingNAT = 1
+// Priorities of NAT rows, highest first. They override the gateway's plain SNAT rows, which have 0.
+const (
+	prioFloatingNAT = 3
+	// See snat.go.
+	prioResumeNAT      = 2
+	prioServicePortNAT = 1
+)

@@ -25,7 +25,7 @@ import (
 //	ACL            two rows that let 203.0.113.50 pass the gateway; see guard.go
 //
 // The first ACL row is for "hairpin" traffic: a backend calls the service, and is balanced to itself.
-// A UDP service also has the rows of reassembly.go.
+// A service can also have the NAT rows of snat.go and reply.go.
 
 // DummyAddress is the source that a backend sees when it reaches itself through the SNAT address
 // (RFC 7600). Using the VIP there would capture its replies to neighbors behind SNAT.
@@ -50,12 +50,13 @@ func (b *builder) addService() {
 		if gateway.Metadata.Name == s.Gateway {
 			b.addGuardExceptions(gateway, iputil.HostPrefix(s.Address))
 			b.addLoopGuard(gateway, s.Address)
+			b.addResumeRows(gateway, s)
 		} else if s.Tier == "" || spec.Type == model.GatewayPublic {
 			continue
 		}
 
 		routers = append(routers, GatewayRouterUUID(b.owner, gateway))
-		b.addReassembly(gateway, s)
+		b.addReplyRows(gateway, s)
 		if s.Address == spec.Address(model.IPv4) {
 			hairpinSource = netip.MustParseAddr(DummyAddress)
 		}

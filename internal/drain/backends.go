@@ -43,8 +43,11 @@ func BuildBackends(ctx context.Context, db nbdb.Database, snap *store.Snapshot, 
 	}
 
 	// The difference between the translations with the old and the new state is what must be written.
-	after := before.WithState(model.State{DrainedBackends: d.Drained})
+	state := before.State
+	state.DrainedBackends = d.Drained
+	after := before.WithState(state)
 	translator := translate.New(snap.Owner(), view)
+	translator.SchemaVersion = db.SchemaVersion()
 	old, oldErr := translator.Fragment(before)
 	want, wantErr := translator.Fragment(after)
 	if snap.Incomplete() { // the translation needs records that were not loaded, so store.Read calls again with more

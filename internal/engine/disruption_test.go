@@ -50,19 +50,17 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 	balanced := publicBalancer("b", address13, "backends: [a, b]")
 	renumbered := attachment("a", "app", "addresses: [10.0.1.21], chassis: a")
 	// These changes also affect the guests that start later.
-	independentOfGuests := []string{"first services", "VLAN", "IPv6 address changes VPC", "IPv6 address is released"}
+	independentOfGuests := []string{"VLAN", "IPv6 address changes VPC", "IPv6 address is released"}
 	gatewayWith := func(field string) string { return gateway("g", field) }
 	f := newFixture(t, "")
 	for name, c := range map[string]struct {
 		stored, change string
 		want           []string
 	}{
-		"first services": {"", portForward("p", "22", "a") + portForward("q", "40000", "a"),
-			[]string{"Gateway shop/g: sharing the address with PortForward shop/p restricts the SNAT ports to 1024-39999.*NFS.*established"}},
 		"first service without SNAT": {gatewayWith("snat: false"), portForward("p", "22", "a"), nil},
 		"first service with IPv6":    {"", publicBalancer("b", `address: "2001:db8::10"`), nil},
 		"SNAT port for a service": {portForward("first", "22", "a"), document("PortForward shop/p", "ports: [40000], attachment: a"),
-			[]string{"spec.ports: the SNAT ports of Gateway shop/g change from 32768-65535 to 1024-39999"}},
+			[]string{"spec.ports: outgoing connections through Gateway shop/g can break"}},
 		"DNS turned off": {vpc("shop", "10.0.0.0/16", "dns: {enabled: true}"), vpc("shop", "10.0.0.0/16"),
 			[]string{"spec.dns.enabled: removing the resolver cuts off 3 running guests"}},
 		"new MAC of a guest":   {"", firstGuest(`mac: "02:00:00:00:00:01"`), []string{"spec.mac: .*the running guest is disconnected"}},
@@ -135,6 +133,22 @@ func TestApplyWarnsAboutDisruptions(t *testing.T) {
 			requireDisruptions(t, f.apply(c.change).Diagnostics)
 		})
 	}
+}
+
+func TestFirstServiceChangesSourcePortsOnlyOnOlderOVN(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+running)
+	realDatabase := f.NB
+	services := portForward("p", "22", "a") + portForward("q", "40000", "a")
+
+	// This also affects the guests that start later.
+	f.NB = databaseWithSchema{realDatabase, "7.0.0"}
+	requireDisruptions(t, f.plan(services).Diagnostics,
+		"Gateway shop/g: .*sharing the address with PortForward shop/p restricts the SNAT ports to 1024-39999.*NFS.*established")
+
+	f.setPortsUp(true)
+	f.NB = databaseWithSchema{realDatabase, "7.6.0"}
+	requireDisruptions(t, f.plan(services).Diagnostics, "PortForward shop/q: spec.ports: outgoing connections .* can break")
 }
 
 func TestNewProbeSourceIsADisruption(t *testing.T) {

@@ -117,8 +117,8 @@ func TestDrainMovesAllGatewaysInOneTransaction(t *testing.T) {
 	result, err := f.Drain(f.ctx, "a", api.WaitNone)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, f.db.sent.Load())
-	require.Contains(t, result.Diagnostics.String(), `Gateway lab/g: moves from chassis "a" to "c", which breaks its SNAT connections`)
-	require.Contains(t, result.Diagnostics.String(), `Gateway shop/c: moves from chassis "a" to "b", which briefly interrupts its traffic`,
+	require.Contains(t, result.Diagnostics.String(), `Gateway lab/g: moves from chassis "a" to "c", which pauses its traffic`)
+	require.Contains(t, result.Diagnostics.String(), `Gateway shop/c: moves from chassis "a" to "b", which pauses its traffic`,
 		"a private gateway has no SNAT")
 	require.NotContains(t, result.Diagnostics.String(), "Gateway v", "these VPCs have no running guests")
 	for gateway, order := range f.chassisOrders() {

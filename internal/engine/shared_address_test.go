@@ -56,9 +56,11 @@ func TestSNATPortsFollowTheServices(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+connected)
 	f.setPortsUp(true)
+	older := f.newPeer()
+	older.NB = databaseWithSchema{older.NB, "7.0.0"}
 	for _, step := range []struct {
 		text, want string
-		warns      bool
+		warns      bool // before OVN 24.09, where the range applies to all connections
 	}{
 		{portForward("other", "40000", "a", address12), unrestricted, false},
 		{publicBalancer("b", gatewayAddress), "32768-65535", true},
@@ -74,9 +76,9 @@ func TestSNATPortsFollowTheServices(t *testing.T) {
 		{gateway("g", "addresses: [203.0.113.13]"), unrestricted, false},
 		{gateway("g", "addresses: [203.0.113.12]"), "1024-39999", true},
 	} {
-		result := f.apply(step.text)
+		require.Equal(t, step.warns, strings.Contains(older.plan(step.text).Diagnostics.String(), "outgoing connections"), step.text)
+		f.apply(step.text)
 		require.Equal(t, step.want, f.snatPorts(), step.text)
-		require.Equal(t, step.warns, strings.Contains(result.Diagnostics.String(), "SNAT ports"), step.text)
 		f.requireConsistent()
 	}
 	f.delete("PortForward other")

@@ -50,7 +50,7 @@ func (s *Snapshot) IsAmongBestUplinks(network *model.Resource, chassis string) b
 
 // ChooseFailedUplinks returns the sorted chassis that the gateways of an ExternalNetwork should avoid: those
 // whose uplink is worse than the best one that a gateway could use. present is the sorted result of the last
-// decision. It stays if no move would help, because every move breaks connections.
+// decision. It stays if no move would help, because every move interrupts traffic.
 func (s *Snapshot) ChooseFailedUplinks(network *model.Resource, present []string) []string {
 	uplinks := s.Uplinks(network)
 	var usable []uplinkRank

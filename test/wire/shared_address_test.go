@@ -110,6 +110,9 @@ func (w *externalLab) testSNATKeepsSourcePorts(t *testing.T) {
 
 	w.apply(t, sharedForwardsYAML("first", "address: 203.0.113.10", 861, "app-1"))
 	require.GreaterOrEqual(t, w.findPublicPort(t, w.db1, 861), 32768)
+	if model.CanMatchNAT(w.engine.NB.SchemaVersion()) {
+		require.Equal(t, 862, w.findPublicPort(t, w.db1, 862), "no service has this port")
+	}
 	conns = append(conns, connectFromPorts(t, w.db1, remote, 901)...)
 	for _, conn := range conns {
 		requireEcho(t, lab.Answered, conn)

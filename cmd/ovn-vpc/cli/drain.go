@@ -17,9 +17,9 @@ The chassis becomes the last choice of every gateway, even of one that lists onl
 this chassis in spec.chassis. It stays so until you run "ovn-vpc undrain". A drain
 changes no spec, is not drift, and is not undone by apply or rollback.
 
-The SNAT connections of a gateway break when it moves. The command names these
-gateways. It fails with exit code 3 if no external network names the chassis, or if
-the gateways could end up without a working chassis.
+A gateway's traffic pauses when it moves, and most TCP connections then continue.
+The command names these gateways. It fails with exit code 3 if no external network
+names the chassis, or if the gateways could end up without a working chassis.
 
 On a routed network, the agents must move the routes. The command needs the
 southbound database, and fails unless the agents report on the chassis that gateways

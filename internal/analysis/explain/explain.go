@@ -285,8 +285,8 @@ func describeRow(row nbdb.Row) string {
 			return string(RuleAction(row.Action)) + ": " + text
 		}
 	case *nbdb.NAT:
-		if translate.IsReassemblyRow(row.IDs()[translate.KeyKey]) {
-			return "reassembles the fragmented UDP replies of " + row.LogicalIP
+		if text := translate.DescribeNAT(row); text != "" {
+			return text
 		}
 		return fmt.Sprintf("%s: %s for %s", row.Type, row.ExternalIP, row.LogicalIP)
 	case *nbdb.LoadBalancer:

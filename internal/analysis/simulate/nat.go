@@ -42,7 +42,7 @@ func lookupManaged[T nbdb.Row](state *nbdb.State, table string, uuids []string) 
 }
 
 // allowsNoSource reports whether a NAT row is limited to the addresses of an empty set, and so translates no packet.
-// UDP services have such rows for the sake of their fragmented replies.
+// Services have such rows for the sake of their replies; see translate/reply.go.
 func allowsNoSource(state *nbdb.State, row *nbdb.NAT) bool {
 	if row.AllowedExtIPs == nil {
 		return false
@@ -52,7 +52,7 @@ func allowsNoSource(state *nbdb.State, row *nbdb.NAT) bool {
 }
 
 // parseNATRules returns the rules in order of precedence: those with a match by their priority, and then the
-// others, with the longest logical prefix first. It does not evaluate a match, which in our rows excludes no packet.
+// others, with the longest logical prefix first.
 func parseNATRules(rows []*nbdb.NAT) ([]natRule, error) {
 	var rules []natRule
 	for _, row := range rows {
@@ -157,7 +157,10 @@ func withoutPort(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 0) 
 // router's own floating IPs enters the router again instead (ovn-northd(8), Egress Loopback).
 func (w *walker) leaveGateway(out *routerPort, p match.Packet) api.Outcome {
 	for _, rule := range out.router.nat {
-		if rule.row.Type != nbdb.NATTypeDNAT && rule.logical.Contains(p.Src) {
+		if rule.row.Type == nbdb.NATTypeDNAT || !rule.logical.Contains(p.Src) {
+			continue
+		}
+		if rule.row.Match == "" || w.evalMatch(rule.row, rule.row.Match, p) {
 			w.translateSource(out.place(), rule.row, &p, rule.external)
 			break
 		}

@@ -1,0 +1,63 @@
+package model
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+// A backend that a TCP load balancer loses may finish its connections. The gateway must know its address for
+// that, so the load balancer remembers the address in State.FormerBackends. Nothing tells when the last
+// connection has ended. So an address stays until MaxBackends newer ones replace it, or no guest has it any more.
+
+// listFormerBackends returns the next State.FormerBackends of a load balancer. Only a write that
+// removes a backend or a listener changes the list, so that an unchanged spec writes nothing.
+func listFormerBackends(r *Resource, before, after View) []netip.Addr {
+	old := ServiceOf(before, before.Get(r.ID()))
+	current := ServiceOf(after, r)
+	if old == nil || current == nil || old.Address != current.Address {
+		return nil // no connection outlives the address
+	}
+
+	removed := listRemovedBackends(old, current)
+	if len(removed) == 0 {
+		return r.State.FormerBackends
+	}
+
+	var former []netip.Addr
+	tiers := List(after, r.Scope(), KindTier)
+	for _, addr := range slices.Concat(removed, r.State.FormerBackends) {
+		hasGuest := slices.ContainsFunc(tiers, func(tier *Resource) bool {
+			return isValid(tier, "spec.cidrs") && iputil.ContainsAddr(tier.Spec.(*TierSpec).CIDRs, addr) &&
+				len(after.Holders(addressClaim(tier.ID(), addr))) > 0
+		})
+		if hasGuest && !slices.Contains(former, addr) && len(former) < MaxBackends {
+			former = append(former, addr)
+		}
+	}
+	return former
+}
+
+// listRemovedBackends returns the addresses that may have TCP connections on a port which a service no longer lists for them.
+func listRemovedBackends(old, current *Service) (removed []netip.Addr) {
+	hasTCP := false
+	losesListener := false
+	for _, l := range old.Listeners {
+		if l.Protocol == ProtoTCP {
+			hasTCP = true
+			losesListener = losesListener || !slices.Contains(current.Listeners, l)
+		}
+	}
+	if !hasTCP {
+		return nil
+	}
+
+	for _, backend := range old.Backends {
+		stays := slices.ContainsFunc(current.Backends, func(b Backend) bool { return b.Address == backend.Address })
+		if losesListener || !stays {
+			removed = append(removed, backend.Address)
+		}
+	}
+	return removed
+}

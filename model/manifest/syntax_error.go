@@ -38,13 +38,17 @@ func (c chunk) diagnoseSyntaxError(err error) diag.Diagnostics {
 		return c.reject(line, column, "invalid JSON: "+problem, checkSyntax)
 	}
 
+	line, problem := locateYAMLError(c.data)
+	if text := getLine(c.data, line); isBlankWithTab(text) {
+		return c.reject(line, 1+bytes.IndexByte(text, '\t'), "invalid YAML: a blank line has a tab", "remove the tab")
+	}
+
 	if strings.Contains(err.Error(), problemBadCharacter) {
 		if line, column := findIndentationTab(c.data); line > 0 {
 			return c.reject(line, column, "invalid YAML: tab used for indentation", "indent with spaces")
 		}
 	}
 
-	line, problem := locateYAMLError(c.data)
 	problem = cmp.Or(problem, strings.TrimPrefix(err.Error(), "yaml: ")) // empty if only the last line break is missing
 
 	fix := checkSyntax
@@ -161,16 +165,24 @@ func (r *lineReader) Read(buffer []byte) (int, error) {
 	return n, nil
 }
 
-// listContentEnds returns the offset after each line that is neither blank nor a comment.
+// listContentEnds returns the offset after each line that can cause an error, unlike a comment or an empty line.
 func listContentEnds(data []byte) (ends []int) {
 	offset := 0
 	for text := range bytes.Lines(data) {
 		offset += len(text)
-		if trimmed := bytes.TrimSpace(text); len(trimmed) > 0 && trimmed[0] != '#' {
+		trimmed := bytes.TrimSpace(text)
+		hasContent := len(trimmed) > 0 && trimmed[0] != '#'
+		if hasContent || isBlankWithTab(text) {
 			ends = append(ends, offset)
 		}
 	}
 	return ends
+}
+
+// isBlankWithTab reports whether a line has a tab and only white space. YAML 1.2.2 (6.6) allows
+// such a line, but yaml.v3 rejects it in most places.
+func isBlankWithTab(line []byte) bool {
+	return bytes.ContainsRune(line, '\t') && len(bytes.TrimSpace(line)) == 0
 }
 
 // getLine returns the line with a number, which starts at 1, or nil if there is none.

@@ -11,6 +11,26 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/manifest"
 )
 
+func TestTabInBlankLineIsAcceptedOrNamed(t *testing.T) {
+	// The tab in the annotation is valid, and must not get the blame.
+	const head = "apiVersion: ovn-vpc/v1\nkind: VPC\nmetadata:\n  name: v\n  annotations:\n    a: |\n      b\n      \t\n      c\n"
+	lines := []string{"spec:\n", "  mtu: 1400\n", "\n", "  # comment\n", "  cidrs:\n", "  - 10.1.0.0/16\n", "  - 'fd00::/48'\n"}
+
+	for _, blank := range []string{"\t\n", "  \t \n", "\t\r\n", "\t\n\t\n"} {
+		for i := range len(lines) + 1 {
+			before := head + strings.Join(lines[:i], "")
+			text := before + blank + strings.Join(lines[i:], "")
+			if _, diags := manifest.Load(manifest.Input{Data: []byte(text)}); len(diags) > 0 {
+				assert.Contains(t, diags[0].Problem, "a blank line has a tab", "%q", text)
+				assert.Equal(t, 1+strings.Count(before, "\n"), diags[0].Line, "%q", text)
+			}
+		}
+	}
+
+	_, diags := manifest.Load(manifest.Input{Data: []byte(head + "spec: @\n")})
+	require.NotContains(t, diags.String(), "a blank line has a tab")
+}
+
 // TestSyntaxErrorHasItsLine puts each mistake into the middle and at the end of a long ACL. The line with the
 // mistake is marked with "#!".
 func TestSyntaxErrorHasItsLine(t *testing.T) {

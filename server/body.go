@@ -43,7 +43,7 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 		return nil, problem.New(problem.UnsupportedMedia, "Content-Encoding is not supported (send the body uncompressed)")
 	}
 
-	data, err = io.ReadAll(c.request.Body)
+	data, err = c.receiveBody()
 	var tooLarge *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLarge):
@@ -71,6 +71,15 @@ func (c *requestContext) readBody(types ...string) (data []byte, err error) {
 		return nil, problem.New(problem.Malformed, "invalid JSON: %s%s%s", syntaxErrorPosition(err, data), err, hint)
 	}
 	return data, nil
+}
+
+// receiveBody returns the bytes of the body. No interim response interrupts their upload.
+func (c *requestContext) receiveBody() ([]byte, error) {
+	if _, info := withRequestInfo(c.request); info.stream != nil {
+		info.stream.isUploading.Store(true)
+		defer info.stream.isUploading.Store(false)
+	}
+	return io.ReadAll(c.request.Body)
 }
 
 // releaseBody says that the parsed form of the body is no longer needed. It is called when a handler has returned, and

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
@@ -28,6 +29,10 @@ import (
 type progressStream struct {
 	http.ResponseWriter
 	isStarted bool // the header of the enclosing response has been sent
+
+	// isUploading holds back the interim responses while a handler reads the body. Over HTTP/1.1, net/http
+	// and proxies such as Caddy and Traefik stop reading a request when its response starts. Any goroutine may set it.
+	isUploading atomic.Bool
 }
 
 // offerProgressStream is middleware that adds a progressStream to a request that asks for progress. It is the
@@ -46,10 +51,12 @@ func offerProgressStream(w http.ResponseWriter, r *http.Request, next http.Handl
 // sendInterim sends an interim response. Like all writes of the stream, it fails only if the client has
 // disconnected, which also cancels the request.
 func (s *progressStream) sendInterim(header http.Header) {
-	control := http.NewResponseController(s.ResponseWriter)
+	if s.isUploading.Load() {
+		return
+	}
+
 	if !s.isStarted {
 		s.isStarted = true
-		_ = control.EnableFullDuplex() // net/http would otherwise discard the rest of a slow upload
 		s.Header().Set("Content-Type", api.MediaTypeHTTP)
 		s.Header().Set("Cache-Control", "no-store")
 		s.Header().Set("X-Accel-Buffering", "no") // an nginx proxy would otherwise delay the interim responses
@@ -57,7 +64,7 @@ func (s *progressStream) sendInterim(header http.Header) {
 	}
 
 	s.writeEnclosedHeader(http.StatusProcessing, header)
-	_ = control.Flush()
+	_ = http.NewResponseController(s.ResponseWriter).Flush()
 }
 
 // WriteHeader starts the final response. Its header must have Content-Length, by which a client detects a truncation.

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net"
@@ -10,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -113,26 +115,34 @@ func TestProgressPassesNginx(t *testing.T) {
 	}
 }
 
+// readHook is a body that calls a function before each read.
+type readHook struct {
+	io.ReadCloser
+	beforeRead func()
+}
+
+func (r readHook) Read(p []byte) (int, error) {
+	r.beforeRead()
+	return r.ReadCloser.Read(p)
+}
+
 func TestProgressDoesNotInterruptAnUpload(t *testing.T) {
 	url := startStub(t, route{method: http.MethodPost, path: "/stub", handle: func(c *requestContext) (*response, error) {
-		sendStep(c, "reading")
-		data, err := io.ReadAll(c.request.Body)
-		return &response{body: string(data)}, err
+		c.request.Body = readHook{c.request.Body, func() { sendStep(c, "reading") }}
+		data, err := c.readBody(jsonType)
+		sendStep(c, "planning")
+		return &response{body: json.RawMessage(data)}, err
 	}})
 
-	upload, uploader := io.Pipe()
-	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/stub", upload)
+	req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, url+"/stub", strings.NewReader(`"late"`))
 	require.NoError(t, err)
 	req.Header.Set(api.HeaderPrefer, api.PreferProgress)
 	resp, err := http.DefaultClient.Do(req)
 	require.NoError(t, err)
 	defer resp.Body.Close()
 
-	_, err = io.WriteString(uploader, "late")
-	require.NoError(t, err)
-	require.NoError(t, uploader.Close())
-
 	_, body, steps := readProgressStream(t, resp)
-	require.Contains(t, steps, "reading")
+	require.Contains(t, steps, "planning")
+	require.NotContains(t, steps, "reading")
 	require.JSONEq(t, `"late"`, body)
 }

@@ -112,6 +112,7 @@ func requireFailover(t *testing.T, f demo.Failover) {
 	require.Equal(t, []string{first, second, "hv3"}, summarize(f.UplinkRestored))
 	require.Equal(t, []string{first, second, "hv2"}, summarize(f.GatewayStopped))
 	require.Equal(t, []string{first, second, "hv3"}, summarize(f.Restored))
+	require.Positive(t, f.Download.Received)
 }
 
 // requireConnectivity checks every pair of guests against the policy in the README of examples/three-tier.

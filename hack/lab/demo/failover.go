@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/hack/lab/node"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
@@ -22,12 +24,18 @@ const (
 	// The source ports of the requests lie below the kernel's ephemeral ports.
 	firstSourcePort = 2000
 	sourcePorts     = 30000
+	// downloadingGuest has no floating IP, and is not on the gateway's first or second chassis.
+	downloadingGuest = "api-1"
 	// anyChassis lets showResponses accept the gateway on every chassis.
 	anyChassis = ""
 )
 
 // Failover records how a public load balancer responds at each step of the failover scenario.
-type Failover struct{ Initial, BackendStopped, UplinkCut, UplinkRestored, GatewayStopped, Restored Responses }
+type Failover struct {
+	Initial, BackendStopped, UplinkCut, UplinkRestored, GatewayStopped, Restored Responses
+	// Download is a guest's download through SNAT, which has continued while the gateway chassis was cut off.
+	Download node.Stats
+}
 
 // Responses describes a series of consecutive successful requests from the internet host.
 type Responses struct {
@@ -36,7 +44,7 @@ type Responses struct {
 }
 
 // showFailover fetches a page while a backend, the uplink of the active gateway chassis, and then
-// that whole chassis fail.
+// that whole chassis fail. During the last failure, a guest also downloads a file.
 func (r *runner) showFailover(ctx context.Context) (f Failover, err error) {
 	r.printLine("A host on the lab's internet fetches a page through the load balancer.")
 	if f.Initial, err = r.showResponses(ctx, 2, anyChassis); err != nil {
@@ -54,7 +62,7 @@ func (r *runner) showFailover(ctx context.Context) (f Failover, err error) {
 	if f.UplinkRestored, err = r.showResponses(ctx, 2, active); err != nil {
 		return f, err
 	}
-	if f.GatewayStopped, err = r.showGatewayFailure(ctx, active); err != nil {
+	if f.GatewayStopped, f.Download, err = r.showGatewayFailure(ctx, active); err != nil {
 		return f, err
 	}
 	r.printLine("\n%s is connected again, and takes the gateway back.", active)
@@ -101,17 +109,57 @@ func (r *runner) showUplinkFailure(ctx context.Context, chassis string) (Respons
 	return responses, errors.Join(err, hypervisor.RestoreUplink(ctx))
 }
 
-func (r *runner) showGatewayFailure(ctx context.Context, chassis string) (Responses, error) {
+func (r *runner) showGatewayFailure(ctx context.Context, chassis string) (responses Responses, stats node.Stats, err error) {
 	hypervisor, err := r.findHypervisor(chassis)
 	if err != nil {
-		return Responses{}, err
+		return responses, stats, err
 	}
+	download, err := r.startDownload(ctx)
+	if err != nil {
+		return responses, stats, err
+	}
+
 	r.printLine("\nCut all links of %s, the active gateway chassis.", chassis)
 	if err := hypervisor.Disconnect(ctx); err != nil {
-		return Responses{}, err
+		return responses, stats, err
 	}
-	responses, err := r.showResponses(ctx, 2, anyChassis)
-	return responses, errors.Join(err, hypervisor.Reconnect(ctx))
+	responses, err = r.showResponses(ctx, 2, anyChassis)
+	if err == nil {
+		err = r.waitForReplies(ctx, download)
+	}
+	stats, stopErr := download.Stop(ctx)
+	if err := errors.Join(err, stopErr, hypervisor.Reconnect(ctx)); err != nil {
+		return responses, stats, err
+	}
+
+	r.printLine("Result: the download continues on the same connection, after a pause of %v.", stats.MaxGap.Round(100*time.Millisecond))
+	r.printLine("%s only waited for data. Its agent made it send one packet, which restored the connection on %s.",
+		downloadingGuest, responses.Gateway)
+	return responses, stats, nil
+}
+
+// startDownload starts a download from the internet host through SNAT, and waits for the first data.
+func (r *runner) startDownload(ctx context.Context) (*node.Measurement, error) {
+	client, err := r.findGuest(downloadingGuest)
+	if err != nil {
+		return nil, err
+	}
+
+	// The next apply of the VPC's files restores the port forward.
+	r.printLine("\nBefore OVN 24.09, outgoing connections survive a failover only if no service shares the gateway's address.")
+	if err := r.runCommand(ctx, "delete", "portforward", "ssh", "--vpc", r.vpc, "--wait", "hv"); err != nil {
+		return nil, err
+	}
+	if err := r.revalidateFlows(ctx); err != nil {
+		return nil, err
+	}
+
+	r.printLine("%s starts to download http://%s%s.", client.Name, lab.InternetAddress, lab.DownloadPath)
+	download, err := client.hypervisor.StartDownload(ctx, client.Name, netip.MustParseAddrPort(lab.InternetAddress+":80"))
+	if err != nil {
+		return nil, err
+	}
+	return download, r.waitForReplies(ctx, download)
 }
 
 // showResponses waits until requestCount requests in a row succeed and reach at least minBackends

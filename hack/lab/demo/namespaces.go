@@ -93,7 +93,7 @@ func (e *NamespaceEnvironment) startServices() error {
 	}
 	e.services = append(e.services, server)
 	for _, h := range e.lab.Hypervisors {
-		agent, err := h.StartAgent(e.program, "--services=uplinks,dns,observe", "--uplink-recovery-time=2s", "--api-allow-http")
+		agent, err := h.StartAgent(e.program, "--services=uplinks,dns,observe,wake", "--uplink-recovery-time=2s", "--api-allow-http")
 		if err != nil {
 			return err
 		}

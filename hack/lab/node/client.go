@@ -147,6 +147,11 @@ func (c *Client) StartStream(ctx context.Context, guest string, to netip.AddrPor
 	return c.startMeasurement(ctx, "StartStream", TrafficArgs{guest, to})
 }
 
+// StartDownload starts an endless download from a web server of the lab. The guest sends nothing by itself.
+func (c *Client) StartDownload(ctx context.Context, guest string, from netip.AddrPort) (*Measurement, error) {
+	return c.startMeasurement(ctx, "StartDownload", TrafficArgs{guest, from})
+}
+
 // StartPing starts sending 20 echo requests per second from the guest.
 func (c *Client) StartPing(ctx context.Context, guest string, to netip.Addr) (*Measurement, error) {
 	return c.startMeasurement(ctx, "StartPing", TrafficArgs{guest, netip.AddrPortFrom(to, 0)})
@@ -158,7 +163,7 @@ func (c *Client) StartCounter(ctx context.Context, a, b netip.Addr) (*Measuremen
 	return c.startMeasurement(ctx, "StartCounter", AddrPair{a, b})
 }
 
-// Stats returns the current statistics. It works only for measurements from StartStream.
+// Stats returns the current statistics. It works only for measurements from StartStream and StartDownload.
 func (m *Measurement) Stats(ctx context.Context) (Stats, error) {
 	return callMethod[Stats](ctx, m.client, "Stats", m.id)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/binary"
@@ -8,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -28,6 +30,7 @@ const (
 )
 
 // stream sends sequence numbers to a TCP echo server at a fixed rate and checks the replies.
+// A download is a stream that only receives.
 type stream struct {
 	conn  net.Conn
 	loops sync.WaitGroup
@@ -45,8 +48,31 @@ const messageSize = 8
 func newStream(conn net.Conn) *stream {
 	s := &stream{conn: conn}
 	s.loops.Go(func() { s.recordError(s.writeLoop()) })
-	s.loops.Go(func() { s.recordError(s.readLoop()) })
+	s.loops.Go(func() { s.recordError(s.readLoop(conn)) })
 	return s
+}
+
+// newDownload requests lab.DownloadPath from a web server. After the request, the client only acknowledges what arrives.
+func newDownload(conn *net.TCPConn) *stream {
+	s := &stream{conn: conn}
+	s.loops.Go(func() { s.recordError(s.download(conn)) })
+	return s
+}
+
+func (s *stream) download(conn *net.TCPConn) error {
+	if err := conn.SetKeepAlive(false); err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.0\r\n\r\n", lab.DownloadPath); err != nil {
+		return err
+	}
+
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	return s.readLoop(response.Body)
 }
 
 func (s *stream) writeLoop() error {
@@ -63,9 +89,9 @@ func (s *stream) writeLoop() error {
 	}
 }
 
-func (s *stream) readLoop() error {
+func (s *stream) readLoop(from io.Reader) error {
 	for buffer := make([]byte, messageSize); ; {
-		if _, err := io.ReadFull(s.conn, buffer); err != nil {
+		if _, err := io.ReadFull(from, buffer); err != nil {
 			return err
 		}
 		now := time.Now()

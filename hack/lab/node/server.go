@@ -276,6 +276,20 @@ func (h *handler) StartStream(args TrafficArgs, id *int) error {
 	return nil
 }
 
+// StartDownload implements Client.StartDownload.
+func (h *handler) StartDownload(args TrafficArgs, id *int) error {
+	g, err := h.findGuest(args.Guest)
+	if err != nil {
+		return err
+	}
+	conn, err := g.Dial(h.ctx, "tcp", args.Endpoint)
+	if err != nil {
+		return err
+	}
+	h.addMeasurement(newDownload(conn.(*net.TCPConn)), id)
+	return nil
+}
+
 // StartPing implements Client.StartPing.
 func (h *handler) StartPing(args TrafficArgs, id *int) error {
 	g, err := h.findGuest(args.Guest)

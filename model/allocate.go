@@ -46,6 +46,8 @@ type Allocator struct {
 	FormerOfKind func(vpc string, kind Kind) []HeldValue
 	// Released maps the recently released addresses of a tier or an external network to the Unix time of the release.
 	Released func(within ID) map[string]int64
+	// IsQuarantined reports whether another tenant has released the value of a claim that r wants. See Quarantine.
+	IsQuarantined func(r *Resource, c Claim) bool
 	// Held optionally lists the stored claims of each holder, as strings that end with Claim.Key. A
 	// resource whose record was lost gets those addresses again.
 	Held map[ID][]string
@@ -133,7 +135,16 @@ func (a *Allocator) recoverAddress(r *Resource, q addressRequest) (netip.Addr, b
 	}
 
 	addr := findFormerAddress(former, q.isInPools, q.role, roleShared)
-	return addr, addr.IsValid() && !q.taken(addr)
+	return addr, addr.IsValid() && !q.taken(addr) && !a.isLeftToOtherTenant(r, q, addr.String())
+}
+
+// isLeftToOtherTenant reports whether an address is public, and in a quarantine that applies to r.
+func (a *Allocator) isLeftToOtherTenant(r *Resource, q addressRequest, address string) bool {
+	addr, err := netip.ParseAddr(address)
+	if err != nil || q.within.Kind != KindExternalNetwork {
+		return false
+	}
+	return a.IsQuarantined(r, externalAddressClaim(r, q.within.Name, addr, ""))
 }
 
 // pickNewAddress returns a free address from the pools. Released addresses come last, oldest first,
@@ -164,7 +175,20 @@ func (a *Allocator) pickNewAddress(r *Resource, q addressRequest) (netip.Addr, e
 
 	// Only released addresses are left.
 	byAge := func(x, y string) int { return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y)) }
-	search.reusable = slices.SortedFunc(maps.Keys(released), byAge)
+	oldestFirst := slices.SortedFunc(maps.Keys(released), byAge)
+
+	// Those in quarantine come last of all. Otherwise "red" could take and release one address after the
+	// other, until the address that "blue" has released is the oldest.
+	var quarantined []string
+	for _, address := range oldestFirst {
+		if a.isLeftToOtherTenant(r, q, address) {
+			quarantined = append(quarantined, address)
+		} else {
+			search.reusable = append(search.reusable, address)
+		}
+	}
+	search.reusable = append(search.reusable, quarantined...)
+
 	if addr, ok := search.reuse(q); ok {
 		return addr, nil
 	}

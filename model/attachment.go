@@ -24,7 +24,7 @@ type AttachmentSpec struct {
 	PortSecurity     *bool            `json:"portSecurity,omitzero" output:"always" default:"true" doc:"If true, the guest may use only its own MAC and IP addresses and allowedAddresses. Default: true."`
 	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty" doc:"Additional addresses or prefixes that port security permits. Write 'MAC ADDRESS' to permit another MAC, and fe80::/64 for RFC 7217 link-local addresses."`
 	SecurityGroups   []string         `json:"securityGroups,omitzero" absent:"that no group filters the attachment" doc:"Up to 16 security groups. The attachment passes only traffic that one of them allows. Requires port security and a stateful tier. Default: none; only the ACLs apply."`
-	Bandwidth        Bandwidth        `json:"bandwidth,omitzero" absent:"no limit" doc:"Limits on the rate of all traffic of the interface. Default: unlimited."`
+	Bandwidth        Bandwidth        `json:"bandwidth,omitzero" absent:"no limit" kept:"unlessOwned" doc:"Limits on the rate of all traffic of the interface. Default: unlimited."`
 	Hostname         string           `json:"hostname,omitempty" doc:"Host name sent to the guest by DHCP. Default: none."`
 	Enabled          *bool            `json:"enabled,omitzero" output:"always" default:"true" absent:"that the interface passes traffic" doc:"If false, the interface passes no traffic. Default: true."`
 	Plug             *PlugSpec        `json:"plug,omitempty" kept:"unlessOwned" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`

@@ -69,7 +69,7 @@
 //
 //	resources and kinds  resource.go, registry.go, document.go, stored.go, state.go, source.go, set.go
 //	updates              ownership.go, kept.go, inherit.go
-//	relations            reference.go, graph.go, claim.go, allocate.go, former.go
+//	relations            reference.go, graph.go, claim.go, allocate.go, former.go, quarantine.go
 //	validation           check.go, validate.go, limits.go, counts.go
 //	field types          values.go, enum.go, address.go, restriction.go
 //	effects of a change  disruption.go, disruption_external.go, disruption_guest.go, disruption_tier.go, disruption_member.go,

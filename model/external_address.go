@@ -85,6 +85,25 @@ func isUsableBy(r *Resource, vpc string) bool {
 	return !ok || network.Admits(vpc)
 }
 
+// isClosedNetwork reports whether r is an external network that tenants do not see. r may be nil.
+func isClosedNetwork(r *Resource) bool {
+	if r == nil {
+		return false
+	}
+	network, ok := r.Spec.(*ExternalNetworkSpec)
+	return ok && network.IsClosed()
+}
+
+// NeedsAdminToConnect reports whether id is a closed external network on which the VPC has no gateway yet.
+// See ExternalNetworkSpec.IsClosed.
+func NeedsAdminToConnect(v View, vpc string, id ID) bool {
+	if id.Kind != KindExternalNetwork || !isClosedNetwork(v.Get(id)) {
+		return false
+	}
+	isOnNetwork := func(gateway *Resource) bool { return gateway.Spec.(*GatewaySpec).Network == id.Name }
+	return !slices.ContainsFunc(List(v, vpc, KindGateway), isOnNetwork)
+}
+
 // rejectNotAdmitted reports that a resource uses a network that is closed to its VPC.
 func rejectNotAdmitted(v *Validator, r, network *Resource) {
 	v.rejectFirstInput(fmt.Sprintf("%s does not admit VPC %s", network.ID(), r.Scope()), "add the VPC to spec.vpcs of the network",

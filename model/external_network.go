@@ -54,7 +54,7 @@ type ExternalNetworkSpec struct {
 	RoutablePrefixes       []netip.Prefix `json:"routablePrefixes,omitempty" doc:"Address space in which tiers may be routed to the network without NAT. Default: none."`
 	BlockedPrefixes        []netip.Prefix `json:"blockedPrefixes,omitzero" absent:"that no destination is blocked, and is an error on a routed network" minItems:"0" doc:"Destinations that no guest can reach through the network, whatever its ACLs allow, such as the tunnel and management networks. A routed network must have this field, and only a routed network may set it to []. Default: none."`
 	DistributedFloatingIPs bool           `json:"distributedFloatingIPs,omitempty" doc:"Whether floating IPs may be distributed. Set it only if every hypervisor is connected to the network. Default: false."`
-	VPCs                   []string       `json:"vpcs,omitzero" absent:"all VPCs" doc:"Glob patterns for the names of the VPCs that may use the network. Default: all VPCs."`
+	VPCs                   []string       `json:"vpcs,omitzero" absent:"all VPCs, unless the network has private addresses" doc:"Glob patterns for the names of the VPCs that may use the network. If the field is omitted and cidrs has private addresses, only an admin of all VPCs sees the network and can connect a VPC to it. Default: all VPCs."`
 }
 
 // Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.
@@ -87,6 +87,16 @@ func (s *ExternalNetworkSpec) Admits(vpc string) bool {
 		matches, _ := path.Match(pattern, vpc) // checkFields rejects invalid patterns
 		return matches
 	})
+}
+
+// IsClosed reports whether the network has private addresses, and does not say which VPCs may use it. Such a
+// network may lead to one customer's office, so only an admin may connect a VPC. It still Admits every VPC.
+func (s *ExternalNetworkSpec) IsClosed() bool {
+	sharedAddressSpace := netip.MustParsePrefix("100.64.0.0/10") // RFC 6598
+	private := append(iputil.PrivatePrefixes(), sharedAddressSpace)
+
+	isPrivate := func(subnet netip.Prefix) bool { return slices.ContainsFunc(private, subnet.Overlaps) }
+	return s.VPCs == nil && slices.ContainsFunc(s.CIDRs, isPrivate)
 }
 
 // IsRouted reports whether each chassis is the network's upstream router.
@@ -216,7 +226,7 @@ func (s *ExternalNetworkSpec) keepsSubnetsOf(previous *ExternalNetworkSpec) bool
 
 // keepsPatternsOf reports whether the network certainly admits every VPC that it admitted before.
 func (s *ExternalNetworkSpec) keepsPatternsOf(previous *ExternalNetworkSpec) bool {
-	if s.VPCs == nil {
+	if s.VPCs == nil || slices.Contains(s.VPCs, "*") {
 		return true
 	}
 	isRemoved := func(pattern string) bool { return !slices.Contains(s.VPCs, pattern) }

@@ -157,7 +157,7 @@ func newInputSpec(r *Resource) Spec {
 		switch {
 		case f.isOmitted(r):
 			r = f.withValue(r, reflect.Zero(f.Type))
-		case f.hasDefault(r):
+		case f.hasDefault(r) && f.Type.Kind() != reflect.Struct: // input cannot have {}; see Restriction
 			explicit = append(explicit, f)
 		}
 	}

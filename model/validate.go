@@ -413,7 +413,8 @@ func (v *Validator) alternativeNames(id ID, forVPC string) []string {
 	}
 
 	builtins := slices.DeleteFunc(Builtins(id.VPC), func(r *Resource) bool { return r.Kind != id.Kind })
-	usable := slices.DeleteFunc(List(v.view, id.VPC, id.Kind), func(r *Resource) bool { return !isUsableBy(r, forVPC) })
+	isHidden := func(r *Resource) bool { return !isUsableBy(r, forVPC) || isClosedNetwork(r) }
+	usable := slices.DeleteFunc(List(v.view, id.VPC, id.Kind), isHidden)
 	return namesOf(Sort(append(usable, builtins...)))
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/ovn-vpc/ovn-vpc/internal/engine"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -120,12 +121,13 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 // validateAgainstStore validates documents against the stored resources and merges the result with
 // diags, the loader's diagnostics.
 func (s *Server) validateAgainstStore(c *requestContext, set *model.Set, diags diag.Diagnostics) (diag.Diagnostics, error) {
-	stored, err := s.engine.Validate(c, set)
+	e := s.engine.With(engine.Options{Authorizer: auth.PreviewAuthorizer{Principal: c.principal}})
+	stored, err := e.Validate(c, set)
 	if err != nil {
 		return nil, err
 	}
 
-	// The engine validates without knowing the caller. A diagnostic about a VPC that the caller may not view
+	// The engine validates against all VPCs. A diagnostic about a VPC that the caller may not view
 	// would let a tenant find out which names are in use there.
 	stored = slices.DeleteFunc(stored, func(d diag.Diagnostic) bool { return d.RevealedVPC != "" && !c.principal.CanView(d.RevealedVPC) })
 	if diags.HasErrors() {

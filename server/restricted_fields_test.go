@@ -210,13 +210,86 @@ func TestTokenOfferingAppliesToNewVPCs(t *testing.T) {
 		f.requestAs("editor", "DELETE", path, "").requireRoleError("spec.offering", auth.Operator)
 		f.requestAs("tenant", "DELETE", path, "").requireStatus(200)
 	}
-	f.requestAs("editor", "PUT", path, large).requireStatus(201)
+	f.requestAs("operator", "PUT", path, large).requireStatus(201)
 	f.requireKept("tenant", path, plain, "spec.offering", auth.Admin)
 	f.requestAs("tenant", "DELETE", path, "").requireRoleError("spec.offering", auth.Admin)
 	f.requestAs("operator", "DELETE", path, "").requireStatus(200)
 
 	f.requestAs("editor", "PUT", path, plain).requireStatus(201)
 	require.JSONEq(t, `{"vpcs": []}`, f.requestAs("tenant", "POST", "/v1/apply", plain).requireStatus(200).text)
+}
+
+// An editor without an offering could otherwise use up the limit on another tenant's VPCs.
+func TestChoosingAnOfferingNeedsAnOperator(t *testing.T) {
+	f := newTenancy(t)
+	const path = "/v1/vpcs/red-2"
+	large := vpcDocument("red-2", `, "offering": "large"`)
+	f.requireForbidden("editor", path, large, "spec.offering", auth.Operator)
+	f.requestAs("editor", "POST", "/v1/vpcs", large).requireRoleError("spec.offering", auth.Operator)
+
+	// The editor's file can repeat the offering that an operator has chosen.
+	f.requestAs("operator", "POST", "/v1/apply", large).requireStatus(200)
+	f.requestAs("editor", "POST", "/v1/apply", vpcDocument("red-2", `, "offering": "large", "mtu": 1300`)).requireStatus(200)
+
+	// A rollback cannot create the VPC either.
+	f.requestAs("operator", "DELETE", path, "").requireStatus(200)
+	require.GreaterOrEqual(t, f.requestAs("editor", "POST", path+"/rollback", "").status, 400)
+}
+
+func TestBandwidthLimitNeedsAnOperator(t *testing.T) {
+	f := newTenancy(t)
+	limited := vmDocument(`, "bandwidth": {"egress": "10Mbps"}`)
+	f.requireForbidden("tenant", vmPath, limited, "spec.bandwidth", auth.Operator)
+	f.requestAs("tenant", "POST", "/v1/apply?prune=true", vmDocument("")).requireStatus(200)
+
+	f.requestAs("operator", "PUT", vmPath, limited).requireStatus(200)
+	f.requireKept("tenant", vmPath, vmDocument(""), "spec.bandwidth", auth.Operator)
+	f.requireForbidden("tenant", vmPath, vmDocument(`, "bandwidth": {"egress": "1Gbps"}`), "spec.bandwidth", auth.Operator)
+	f.requireForbidden("tenant", vmPath, vmDocument(`, "bandwidth": {"ingress": "10Mbps"}`), "spec.bandwidth", auth.Operator)
+	f.requestAs("tenant", "PATCH", vmPath, `{"spec": {"hostname": "vm"}}`).requireStatus(200)
+
+	export := f.requestAs("tenant", "GET", "/v1/export?vpc=red", "").requireStatus(200).text
+	f.requestAs("tenant", "POST", "/v1/apply", export).requireStatus(200)
+}
+
+func TestApplyKeepsALimitThatTheSameManagerHasSet(t *testing.T) {
+	f := newTenancy(t)
+	f.requestAs("operator", "POST", "/v1/apply", vmDocument(`, "bandwidth": {"egress": "10Mbps"}`)).requireStatus(200)
+	for _, route := range []string{"/v1/apply", "/v1/apply?prune=true"} {
+		require.NotContains(t, f.requestAs("tenant", "POST", route, vmDocument("")).requireStatus(200).text, `"field"`)
+		require.Contains(t, f.requestAs("tenant", "GET", vmPath, "").document().Spec, "bandwidth")
+	}
+
+	f.requestAs("operator", "POST", "/v1/apply", vmDocument("")).requireStatus(200)
+	require.NotContains(t, f.requestAs("tenant", "GET", vmPath, "").document().Spec, "bandwidth")
+}
+
+func TestEditorCannotLiftALimitByRecreatingTheAttachment(t *testing.T) {
+	f := newTenancy(t)
+	const limit = `, "bandwidth": {"egress": "10Mbps"}`
+	other := strings.Replace(vmDocument(""), `"vm"`, `"other"`, 1)
+	f.requestAs("tenant", "POST", "/v1/apply", vmDocument("")).requireStatus(200)
+
+	// The editor could create an attachment that has one of these interface IDs by default.
+	for _, fields := range []string{"", `, "chassis": "hv1"`, `, "interfaceID": "red/third"`, `, "interfaceID": "red-2/vm"`} {
+		f.requestAs("operator", "PUT", vmPath, vmDocument(limit+fields)).requireStatus(200)
+		for _, request := range [][3]string{
+			{"DELETE", vmPath},
+			{"DELETE", redPath + "/tiers/a?cascade=true"},
+			{"DELETE", redPath + "?cascade=true"},
+			{"POST", "/v1/apply?prune=true", other},
+			{"POST", redPath + "/rollback?cascade=true"},
+		} {
+			f.requestAs("tenant", request[0], request[1], request[2]).requireRoleError("spec.bandwidth", auth.Operator)
+		}
+	}
+	f.requestAs("operator", "DELETE", vmPath, "").requireStatus(200)
+
+	// Only an operator could connect these guests again.
+	for _, fields := range []string{`, "interfaceID": "vm-1"`, `, "plug": {"type": "tap"}`} {
+		f.requestAs("operator", "PUT", vmPath, vmDocument(limit+fields)).requireStatus(201)
+		f.requestAs("tenant", "DELETE", vmPath, "").requireStatus(200)
+	}
 }
 
 func TestUnconfirmedChangesKeepRestrictions(t *testing.T) {

@@ -169,6 +169,11 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 	err = e.store().Read(ctx, selectScopes(idsOf(set.Resources)), func(snap *store.Snapshot) (err error) {
 		set, _ := resolveIfMissing(snap, set)
 
+		// Other diagnostics could reveal a Shared resource that the caller may not use.
+		if found = e.authorizeRefs(snap, set); found.HasErrors() {
+			return nil
+		}
+
 		// ValidateSet passes the stored resources plus the set to newView. Keep that graph for the second step.
 		var desired *model.Graph
 		newView := func(g *model.Graph) model.View {
@@ -198,6 +203,19 @@ func (e *Engine) Validate(ctx context.Context, set *model.Set) (found diag.Diagn
 		return err
 	})
 	return found, err
+}
+
+// authorizeRefs returns an error for each resource of the set that has a reference which the caller may not add.
+func (e *Engine) authorizeRefs(snap *store.Snapshot, set *model.Set) (denied diag.Diagnostics) {
+	if e.Authorizer == nil {
+		return nil
+	}
+
+	stored := snap.View()
+	for _, r := range set.Resources {
+		denied = append(denied, e.Authorizer.AuthorizeRefs(stored, r)...)
+	}
+	return denied
 }
 
 // Preview implements analysis.Source. It returns the resources as they would be after applying the set, which may

@@ -38,6 +38,7 @@ func TestApplyResetsAKeptFieldOnlyIfItsFilesHadSetIt(t *testing.T) {
 		{"chassis", "hv1", guest},
 		{"interfaceID", "vm-1", guest},
 		{"plug", "{type: tap}", guest},
+		{"bandwidth", "{egress: 10Mbps}", guest},
 		{"migratingTo", "hv2", migrating},
 		{"chassis", "[a]", func(field string) string { return gateway("g", field) }},
 	} {

@@ -20,12 +20,13 @@ func (p *planner) allocateValues(ctx context.Context) error {
 	}
 
 	allocator := model.Allocator{
-		Previous:     p.snap.Graph.Get,
-		Former:       p.snap.Former,
-		FormerOfKind: p.listFormerOfKind,
-		Released:     p.indexReleased(puts),
-		Held:         p.snap.ClaimRows(),
-		Salt:         p.request.Salt,
+		Previous:      p.snap.Graph.Get,
+		Former:        p.snap.Former,
+		FormerOfKind:  p.listFormerOfKind,
+		Released:      p.indexReleased(puts),
+		IsQuarantined: func(r *model.Resource, c model.Claim) bool { return p.authorizeReuse(r, c).HasErrors() },
+		Held:          p.snap.ClaimRows(),
+		Salt:          p.request.Salt,
 	}
 	spansVPCs := countVPCs(p.sortedScopes()) > 1
 	done := 0

@@ -25,12 +25,24 @@ func (p *planner) mergeOwnership(m Mutation, r, old *model.Resource) *model.Reso
 	case p.request.IsManagerUnknown:
 		r = r.KeepAlways(old).Overwrite(old)
 	default:
-		r = r.Apply(old, p.request.Manager, m.Adopt)
+		r = p.mergeApplied(m, r, old)
 	}
 
 	r.Manager = cmp.Or(r.Manager, p.request.Manager)
 	p.report(r.CheckManagerLimit()...)
 	return r
+}
+
+// mergeApplied is model.Resource.Apply, except that it does not reset a field that the caller may not change.
+//
+// Suppose that an operator applies a bandwidth limit, and a tenant then applies its unchanged file. If both use
+// the default manager, the tenant's file seems to have dropped the field, and its apply would be forbidden.
+func (p *planner) mergeApplied(m Mutation, r, old *model.Resource) *model.Resource {
+	applied := r.Apply(old, p.request.Manager, m.Adopt)
+	if m.Authorizer == nil || !m.Authorizer.Authorize(old, applied).HasErrors() {
+		return applied
+	}
+	return r.KeepOmitted(old).Apply(old, p.request.Manager, m.Adopt)
 }
 
 // applyUnlisted removes the request's manager from the resources in Request.Unlisted. It must follow

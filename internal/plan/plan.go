@@ -43,6 +43,10 @@ type Authorizer interface {
 	// a change. before is nil for a creation, after for a deletion. They are equal
 	// if only the resource's rows change. before has no Spec if its record is lost or corrupt.
 	Authorize(before, after *model.Resource) diag.Diagnostics
+	// AuthorizeRefs is like Authorize for the references of r to Shared resources.
+	AuthorizeRefs(stored model.View, r *model.Resource) diag.Diagnostics
+	// AuthorizeReuse is like Authorize for a claim of r whose value is in quarantine.
+	AuthorizeReuse(desired model.View, r *model.Resource, c model.Claim, release model.Release) diag.Diagnostics
 	// CanView reports whether a plan may reveal the resources of a VPC.
 	CanView(vpc string) bool
 }

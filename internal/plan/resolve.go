@@ -396,6 +396,7 @@ func (p *planner) validateDesired(ctx context.Context) error {
 			}
 			if c.modified {
 				p.authorizeChange(c, c.before)
+				p.authorizeSharedUse(c)
 				p.checkProtection(c)
 			}
 		}
@@ -426,7 +427,7 @@ func (p *planner) validateDesired(ctx context.Context) error {
 	return api.Invalid(p.plan.Diagnostics)
 }
 
-// authorizeChange is the only place where permissions are checked. A change without
+// authorizeChange checks the permission to write a resource. A change without
 // a mutation of its own must satisfy all of the request's authorizers.
 func (p *planner) authorizeChange(c *change, before *model.Resource) {
 	if before == nil && c.after == nil {

@@ -55,7 +55,7 @@ func TestImmutableTagsMatchDescriptions(t *testing.T) {
 }
 
 // An apply must close what a patch has opened. Add a field here only if it has no effect on which packets pass.
-func TestOnlyPlacementAndProtectionAreKept(t *testing.T) {
+func TestOnlyPlacementLimitsAndProtectionAreKept(t *testing.T) {
 	var kept []string
 	visitSpecFields(t, func(path string, field, _ Field) {
 		if field.Kept == "" {
@@ -72,7 +72,7 @@ func TestOnlyPlacementAndProtectionAreKept(t *testing.T) {
 		}
 	})
 	assert.ElementsMatch(t, []string{"VPC.offering", "VPC.logConnections", "VPC.deletionProtection", "Gateway.chassis",
-		"Attachment.interfaceID", "Attachment.chassis", "Attachment.migratingTo", "Attachment.plug"}, kept)
+		"Attachment.interfaceID", "Attachment.chassis", "Attachment.migratingTo", "Attachment.bandwidth", "Attachment.plug"}, kept)
 }
 
 func TestValidationRejectsChangesOfImmutableFields(t *testing.T) {

@@ -19,16 +19,24 @@ import (
 //	  released/Attachment/web-1                  = 1790000000 1024 35   10.0.1.5 0a:58:0a:00:01:05
 //	  released/FloatingIP/www                    = 1790000000 1024 35   203.0.113.7
 //	marker/ExternalNetwork/public
-//	  released/203.0.113.7                       = 1790000000 1024 0
+//	  released/203.0.113.7                       = 1790000000 1024 0    vpc=shop offering=small
 //
-// A VPC's list disappears with the VPC. A network's list names no holders, and tells all VPCs what to choose last.
+// A VPC's list disappears with the VPC. A network's list tells all VPCs what to choose last. For an IP address, it
+// also names the VPC that has released the address, and that VPC's offering; see model.Quarantine.
 //
 // A marker is in every snapshot of its scope, so a list costs no read. Unlike a record, it has no tokens, so an attach
-// does not write it. The fields have no preconditions: a wrong field can spoil a choice, but claims keep addresses unique.
+// does not write it. The fields have no preconditions: a wrong field can spoil a choice or a quarantine, but claims keep
+// addresses unique.
 //
 // Format 3 had fields like those of a network in the records of tiers and networks. They still count, and are never written.
 
 const releasedPrefix = "released/"
+
+// These prefixes mark the words of a field that are not values.
+const (
+	vpcWordPrefix      = "vpc="
+	offeringWordPrefix = "offering="
+)
 
 // These limits bound a list. See release.maxNewerReleases.
 const (
@@ -38,6 +46,10 @@ const (
 
 	// maxEarlierValues limits the values that a resource's field keeps from earlier releases.
 	maxEarlierValues = 16
+
+	// maxQuarantined limits the releases of one quarantineGroup that a list keeps although it has no room.
+	// Without a limit, a tenant could fill the list with the addresses of an IPv6 pool.
+	maxQuarantined = 1024
 )
 
 // release is one field of a list.
@@ -46,6 +58,9 @@ type release struct {
 	keep    int   // keepAfterEdit or keepAfterApply
 	vpcSize int   // the number of resources that the VPC had left
 	values  []model.HeldValue
+
+	// vpc and offering are those of a model.Release. Formats 3 and 4 lack them, so those releases have no quarantine.
+	vpc, offering string
 }
 
 // parseRelease decodes the text of a field. Missing or corrupt numbers count as 0.
@@ -60,10 +75,21 @@ func parseRelease(text string) (r release) {
 		case 2:
 			r.vpcSize, _ = strconv.Atoi(word)
 		default:
-			r.values = append(r.values, model.ParseHeldValue(word))
+			r.parseWord(word)
 		}
 	}
 	return r
+}
+
+// parseWord decodes one of the words that follow the numbers.
+func (r *release) parseWord(word string) {
+	if vpc, ok := strings.CutPrefix(word, vpcWordPrefix); ok {
+		r.vpc = vpc
+	} else if offering, ok := strings.CutPrefix(word, offeringWordPrefix); ok {
+		r.offering = offering
+	} else {
+		r.values = append(r.values, model.ParseHeldValue(word))
+	}
 }
 
 func (r release) String() string {
@@ -71,7 +97,24 @@ func (r release) String() string {
 	for _, value := range r.values {
 		text += " " + value.String()
 	}
+	if r.vpc != "" {
+		text += " " + vpcWordPrefix + r.vpc
+	}
+	if r.offering != "" {
+		text += " " + offeringWordPrefix + r.offering
+	}
 	return text
+}
+
+func (r release) isQuarantined(now time.Time) bool {
+	return r.vpc != "" && now.Sub(time.Unix(r.time, 0)) < model.Quarantine
+}
+
+// quarantineGroup identifies the releases that can push each other out of a list before their quarantine ends.
+// A tenant can make up the names of VPCs, but not its offering.
+type quarantineGroup struct {
+	offering string
+	isIPv6   bool
 }
 
 // maxNewerReleases returns the number of newer fields at which a list forgets the release. size is the VPC's present size.
@@ -128,6 +171,12 @@ func (s *Snapshot) Released(within model.ID) map[string]int64 {
 	return times
 }
 
+// LastRelease returns the release of a value for which model.Claim.HasQuarantine is true. It returns false if it knows none.
+func (s *Snapshot) LastRelease(c model.Claim) (model.Release, bool) {
+	r := parseRelease(s.entry(markerKey(c.Within)).field(releasedPrefix + c.Value))
+	return model.Release{Time: time.Unix(r.time, 0), VPC: r.vpc, Offering: r.offering}, r.vpc != ""
+}
+
 // Former returns the values that a resource, or an earlier one with its name, has released. The latest come first.
 func (s *Snapshot) Former(id model.ID) []model.HeldValue {
 	return parseRelease(s.entry(markerKey(findListOwner(id))).field(holderField(id))).values
@@ -171,7 +220,12 @@ func (b *Batch) writeReleased(before *model.Graph) {
 		for _, c := range b.listReleasedClaims(u.before) {
 			owner := findListOwner(c.Within)
 			if c.IsWithinShared() {
-				b.setListField(owner, releasedPrefix+c.Value, template.String())
+				field := template
+				if c.HasQuarantine() {
+					field.vpc = u.id.Scope()
+					field.offering = model.OfferingNameOf(b.snap.Graph, field.vpc)
+				}
+				b.setListField(owner, releasedPrefix+c.Value, field.String())
 			}
 			grown[owner] = true
 		}
@@ -251,6 +305,7 @@ func (b *Batch) trimList(owner model.ID) {
 	newestFirst := sortNewestFirst(releases)
 	size := b.graph.Count(owner, model.IndexAll)
 
+	quarantined := map[quarantineGroup]int{}
 	kept := 0
 	newer := 0 // those of the kept releases that are newer than r
 	for i, name := range newestFirst {
@@ -259,8 +314,16 @@ func (b *Batch) trimList(owner model.ID) {
 			newer = kept
 		}
 
+		// A tenant must not end the quarantine of another tenant's address by releasing many addresses itself.
+		isProtected := false
+		if r.isQuarantined(b.now) {
+			group := quarantineGroup{offering: r.offering, isIPv6: strings.Contains(name, ":")}
+			quarantined[group]++
+			isProtected = quarantined[group] <= maxQuarantined
+		}
+
 		// The other releases can seem newer than our own if a clock was wrong.
-		if r.time == b.now.Unix() || newer < r.maxNewerReleases(b.now, size) {
+		if isProtected || r.time == b.now.Unix() || newer < r.maxNewerReleases(b.now, size) {
 			kept++
 		} else {
 			b.deleteListField(owner, name)

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -44,6 +45,10 @@ func (p Principal) Authorize(before, after *model.Resource) diag.Diagnostics {
 		needs = append(needs, offeringRequirements(p.Offering, before, after)...)
 	case model.KindAttachment:
 		needs = append(needs, nameRequirements(Operator, before, after)...)
+		if after == nil && canLoseLimit(before) {
+			needs = append(needs, requirement{field: "spec.bandwidth", role: Operator, vpc: r.Scope(),
+				action: "deleting an attachment with a bandwidth limit", fix: "ask an operator to remove the limit, or to delete the attachment"})
+		}
 		if hasInternalPlug(before) || hasInternalPlug(after) {
 			needs = append(needs, requirement{field: "spec.plug.type", role: Admin, action: "changing an attachment with an internal plug"})
 		}
@@ -67,6 +72,51 @@ func (p Principal) Default(before, after *model.Resource) *model.Resource {
 	return &r
 }
 
+// AuthorizeRefs rejects a resource that would connect its VPC to a closed external network.
+// It implements plan.Authorizer.
+func (p Principal) AuthorizeRefs(stored model.View, r *model.Resource) diag.Diagnostics {
+	if p.HasGlobalRole(Admin) {
+		return nil
+	}
+
+	for _, ref := range r.Refs() {
+		if model.NeedsAdminToConnect(stored, r.Scope(), ref.To) {
+			return p.checkRequirements(r, []requirement{{field: ref.Field, role: Admin, action: "connecting a VPC to " + ref.To.String(),
+				fix: "ask an admin to add the VPC to spec.vpcs of the network"}})
+		}
+	}
+	return nil
+}
+
+// AuthorizeReuse rejects a public address that another tenant has released. It implements plan.Authorizer.
+func (p Principal) AuthorizeReuse(desired model.View, r *model.Resource, c model.Claim, release model.Release) diag.Diagnostics {
+	if p.HasGlobalRole(Admin) || p.isOwnRelease(desired, r.Scope(), release) {
+		return nil
+	}
+
+	fix := fmt.Sprintf("choose another address, omit the field, or wait until %s", release.QuarantineEnd().UTC().Format(time.RFC3339))
+	return p.checkRequirements(r, []requirement{{field: c.Field, role: Admin, fix: fix,
+		action: fmt.Sprintf("taking %s, which another tenant has released recently,", c.Value)}})
+}
+
+// isOwnRelease reports whether an address was released by the tenant for whom the principal writes to a VPC.
+//
+// No record names a tenant. Offerings alone do not tell tenants apart, because several may have the same one, or none.
+// Patterns alone do not either: a portal has the pattern "*", and the name of a deleted VPC can go to another tenant.
+func (p Principal) isOwnRelease(v model.View, vpc string, release model.Release) bool {
+	switch {
+	case !p.HasRole(Editor, release.VPC):
+		return false
+	case release.Offering == model.OfferingNameOf(v, vpc):
+		return true
+	case p.HasGlobalRole(Editor):
+		return false
+	}
+
+	// A tenant's VPCs can have different offerings, for example if an admin has given one of them a larger offering.
+	return release.Offering == "" || release.Offering == p.Offering || release.Offering == model.OfferingNameOf(v, release.VPC)
+}
+
 // checkRequirements returns an error for each requirement that the principal does not meet.
 func (p Principal) checkRequirements(r *model.Resource, needs []requirement) diag.Diagnostics {
 	var denied diag.Diagnostics
@@ -85,8 +135,8 @@ func (p Principal) checkRequirements(r *model.Resource, needs []requirement) dia
 	return denied
 }
 
-// operatorRequirements covers the fields that reach a hypervisor or a shared namespace.
-// Deleting the resource gives a tenant nothing new, so it needs no operator.
+// operatorRequirements covers the fields that reach a hypervisor or a shared namespace, and bandwidth limits.
+// Deleting the resource gives a tenant nothing new, so it needs no operator. For the exception, see canLoseLimit.
 func operatorRequirements(before, after *model.Resource) []requirement {
 	if after == nil {
 		return nil
@@ -112,9 +162,22 @@ func operatorRequirements(before, after *model.Resource) []requirement {
 		restrict("spec.chassis", old.Chassis != next.Chassis)
 		restrict("spec.migratingTo", old.MigratingTo != next.MigratingTo)
 		restrict("spec.interfaceID", cmp.Or(old.InterfaceID, defaultID) != cmp.Or(next.InterfaceID, defaultID))
+		restrict("spec.bandwidth", old.Bandwidth != next.Bandwidth)
 		restrict("spec.plug", !reflect.DeepEqual(old.Plug, next.Plug))
 	}
 	return needs
+}
+
+// canLoseLimit reports whether an editor could lift the bandwidth limit of an attachment by deleting it.
+//
+// Suppose that a guest's interface has the ID "red/vm". An editor who creates the attachment "vm" in the VPC "red"
+// gets that ID by default, and the running guest binds the new attachment. Only an operator can set an ID
+// of another form. The interface of a plug is deleted with its attachment.
+func canLoseLimit(attachment *model.Resource) bool {
+	spec := specOf[model.AttachmentSpec](attachment)
+	vpc, name, _ := strings.Cut(spec.InterfaceID, "/")
+	hasDefaultForm := isResourceName(vpc) && isResourceName(name)
+	return spec.Bandwidth != (model.Bandwidth{}) && spec.Plug == nil && hasDefaultForm
 }
 
 // offeringRequirements covers a VPC's offering. granted is the offering that the caller's
@@ -129,8 +192,8 @@ func offeringRequirements(granted string, before, after *model.Resource) []requi
 		n.action = "changing or removing the offering"
 		n.fix = fmt.Sprintf("keep it set to %q", old)
 		return []requirement{n}
-	case before == nil && granted != "" && next != granted:
-		n.action = "choosing another offering"
+	case before == nil && next != granted: // the VPC would count against the limits of another tenant
+		n.action = fmt.Sprintf("choosing the offering %q", next)
 		n.fix = "omit the field"
 	case after == nil && old != "" && old != granted: // the VPC could be recreated with other limits
 		n.action = fmt.Sprintf("deleting a VPC with offering %q", old)
@@ -138,8 +201,7 @@ func offeringRequirements(granted string, before, after *model.Resource) []requi
 		return nil
 	}
 
-	// Only a deletion gets here without a granted offering. Orchestrators have such credentials, and must be able
-	// to delete VPCs of any offering.
+	// Orchestrators have credentials without an offering, and must be able to create and delete VPCs of any offering.
 	if granted == "" {
 		n.role = Operator
 		n.vpc = cmp.Or(after, before).Scope()
@@ -195,4 +257,17 @@ type PreviewAuthorizer struct{ Principal }
 // Authorize only prevents probing for the names in use in other VPCs.
 func (a PreviewAuthorizer) Authorize(before, after *model.Resource) diag.Diagnostics {
 	return a.checkRequirements(after, nameRequirements(Viewer, before, after))
+}
+
+// AuthorizeRefs keeps the addresses of a closed network from tenants. A viewer of all VPCs may review an admin's documents.
+func (a PreviewAuthorizer) AuthorizeRefs(stored model.View, r *model.Resource) diag.Diagnostics {
+	if a.HasGlobalRole(Viewer) {
+		return nil
+	}
+	return a.Principal.AuthorizeRefs(stored, r)
+}
+
+// AuthorizeReuse allows every address, because a preview takes none.
+func (PreviewAuthorizer) AuthorizeReuse(model.View, *model.Resource, model.Claim, model.Release) diag.Diagnostics {
+	return nil
 }

@@ -18,7 +18,7 @@ type Role string
 const (
 	Viewer   Role = "viewer"   // read, watch, plan
 	Editor   Role = "editor"   // change VPCs and their contents, except for restricted fields
-	Operator Role = "operator" // set fields that affect a hypervisor or a shared namespace
+	Operator Role = "operator" // set fields that affect a hypervisor or a shared namespace; set limits
 	Admin    Role = "admin"    // repair drift; with AllVPCs: offerings, external networks, internal plugs
 )
 

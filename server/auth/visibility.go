@@ -12,9 +12,12 @@ import (
 )
 
 // CanViewResource reports whether the principal may view a resource. An external network is visible
-// if it admits a VPC that the principal could view, whether or not that VPC exists. r has no Spec if
-// its record is corrupt.
+// if it admits a VPC that the principal could view, whether or not that VPC exists. A closed network is visible
+// only to an admin of all VPCs. r has no Spec if its record is corrupt.
 func (p Principal) CanViewResource(r *model.Resource) bool {
+	if network, ok := r.Spec.(*model.ExternalNetworkSpec); ok && network.IsClosed() {
+		return p.HasGlobalRole(Admin)
+	}
 	if r.Kind == model.KindExternalNetwork && !p.HasGlobalRole(Viewer) {
 		spec, ok := r.Spec.(*model.ExternalNetworkSpec)
 		if !ok {

@@ -61,10 +61,26 @@ func (c *Client) Validate(ctx context.Context, set *model.Set) (diag.Diagnostics
 		}
 
 		if len(view.missing) == 0 {
-			return diags, nil
+			return omitHiddenResources(diags, stored, set), nil
 		}
 		needed = view.missing
 	}
+}
+
+// omitHiddenResources removes the errors that a Shared resource is missing although a stored resource uses it.
+// For example, a tenant does not see the closed network to which an admin has connected its VPC.
+func omitHiddenResources(diags diag.Diagnostics, stored *model.Graph, set *model.Set) diag.Diagnostics {
+	problems := map[string]bool{}
+	for _, vpc := range set.VPCs() {
+		for _, r := range stored.InScope(vpc) {
+			for _, ref := range r.Refs() {
+				if ref.To.Kind.Lifecycle() == model.Shared {
+					problems[ref.To.String()+" not found"] = true
+				}
+			}
+		}
+	}
+	return slices.DeleteFunc(diags, func(d diag.Diagnostic) bool { return problems[d.Problem] })
 }
 
 // loadInto adds the resources that match the filters to a graph. It skips VPCs outside the set that

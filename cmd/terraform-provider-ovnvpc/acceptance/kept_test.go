@@ -25,9 +25,10 @@ func TestUpdateKeepsWhatAnOperatorHasSet(t *testing.T) {
 	i.cli("", "create", "vpcoffering", "small", "--set=capabilities.distributedRouting=true")
 	i.cli("", "patch", "vpc", "shop", "--set=offering=small", "--set=deletionProtection=true", "--set=logConnections=true")
 	i.cli("", "patch", "gateway", "shop/internet", "--set=chassis=hv1")
-	i.cli("", "patch", "attachment", "shop/vm", "--set=chassis=hv1", "--set=interfaceID=vm-1", "--set=plug.type=tap")
+	i.cli("", "patch", "attachment", "shop/vm", "--set=chassis=hv1", "--set=interfaceID=vm-1", "--set=plug.type=tap",
+		"--set=bandwidth.egress=10Mbps")
 	set := i.listKeptInUse()
-	require.Len(t, set, 7)
+	require.Len(t, set, 8)
 	w.requireEmptyPlan()
 
 	// The workspace's token could not even reset most of these fields.
@@ -47,9 +48,10 @@ func TestRemovingAKeptArgumentResetsIt(t *testing.T) {
 
 	pinned := edit(t, publicVPC, `network = "internet"`, `network = "internet"`+"\n"+`chassis = ["hv1"]`)
 	w.apply(withBlocks(t, pinned, "deletion_protection = true", "log_connections = true") +
-		attachment("vm", `tier = "web"`, `chassis = "hv1"`, `interface_id = "vm-1"`, `plug { type = "tap" }`))
-	require.Len(t, i.listKeptInUse(), 6)
+		attachment("vm", `tier = "web"`, `chassis = "hv1"`, `interface_id = "vm-1"`, `plug { type = "tap" }`,
+			`bandwidth { egress = "10Mbps" }`))
+	require.Len(t, i.listKeptInUse(), 7)
 
-	w.apply(publicVPC + attachment("vm", `tier = "web"`))
+	require.NotContains(t, w.apply(publicVPC+attachment("vm", `tier = "web"`)), "No preview")
 	require.Empty(t, i.listKeptInUse())
 }

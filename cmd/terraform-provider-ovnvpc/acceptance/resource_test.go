@@ -59,7 +59,7 @@ func loadBalancer(attributes ...string) string {
 func TestSpellingsCauseNoDifference(t *testing.T) {
 	t.Parallel()
 	i := newInstallation(t)
-	w := i.newWorkspace()
+	w := i.newWorkspaceAs(admin) // bandwidth is a restricted field
 	hcl := `
 resource "ovnvpc_vpc" "shop" {
   name   = "shop"

@@ -34,7 +34,7 @@ func externalNetworkColumns() []column {
 		{"ROUTABLE-PREFIXES", true, typedCell(func(s *spec, _ *status) string { return formatList(s.RoutablePrefixes) })},
 		{"BLOCKED-PREFIXES", true, typedCell(func(s *spec, _ *status) string { return formatList(s.BlockedPrefixes) })},
 		{"DISTRIBUTED-IPS", true, typedCell(func(s *spec, _ *status) string { return formatBool(s.DistributedFloatingIPs) })},
-		{"VPCS", true, typedCell(func(s *spec, _ *status) string { return cmp.Or(strings.Join(s.VPCs, ","), "*") })},
+		{"VPCS", true, typedCell(func(s *spec, _ *status) string { return formatAdmittedVPCs(s) })},
 	}
 }
 
@@ -244,4 +244,12 @@ func (p *Printer) describeLoadBalancer(props properties, o api.Object, spec *mod
 		p.Printf("\nBackends:\n")
 		p.printTable("", rows)
 	}
+}
+
+// formatAdmittedVPCs says which VPCs a tenant can connect to a network.
+func formatAdmittedVPCs(s *model.ExternalNetworkSpec) string {
+	if s.IsClosed() {
+		return "(admin only)"
+	}
+	return cmp.Or(strings.Join(s.VPCs, ","), "*")
 }

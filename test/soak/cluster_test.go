@@ -69,7 +69,7 @@ func startCluster(t *testing.T) *cluster {
 	_, err = c.run(t.Context(), command{args: "apply -f testdata/cloud.yaml"})
 	require.NoError(t, err)
 	c.plugGuests(t)
-	c.waitForGateways(t)
+	c.waitForGateways(t, "hv3")
 	require.NoError(t, c.lab.WaitHV(t.Context()))
 	c.startFirewall(t)
 	return c
@@ -117,7 +117,7 @@ func (c *cluster) setUpHypervisor(t *testing.T, h *lab.Hypervisor) {
 	if !*realTime {
 		// The short run shares the machine with other tests. If they stall ovs-vswitchd for three seconds, the uplink checks
 		// fail. Their repeated probes then fill the queue of the uplink, and the server moves the gateways. Both lose packets.
-		flags = append(flags, "--services=plugs,routes,dns,observe")
+		flags = append(flags, "--services=plugs,routes,dns,observe,wake")
 	}
 
 	agent, err := h.StartAgent(c.program, flags...)
@@ -200,8 +200,8 @@ func (c *cluster) plugGuests(t *testing.T) {
 	}
 }
 
-// waitForGateways waits until the gateways have stopped moving. Until BFD is up, any chassis may claim them.
-func (c *cluster) waitForGateways(t *testing.T) {
+// waitForGateways waits until the gateways have settled on a chassis. Until BFD is up, any chassis may claim them.
+func (c *cluster) waitForGateways(t *testing.T, chassis string) {
 	require.EventuallyWithT(t, func(attempt *assert.CollectT) {
 		for _, h := range c.lab.Hypervisors {
 			tunnels, err := h.Vsctl(t.Context(), "--bare", "--columns=name", "find", "Interface", "bfd_status:state=up")
@@ -212,7 +212,7 @@ func (c *cluster) waitForGateways(t *testing.T) {
 		var gateways []struct{ Status model.GatewayStatus }
 		c.list(t.Context(), attempt, "gateways", &gateways)
 		for _, gateway := range gateways {
-			require.Equal(attempt, "hv3", gateway.Status.ActiveChassis)
+			require.Equal(attempt, chassis, gateway.Status.ActiveChassis)
 		}
 	}, waitTimeout, time.Second)
 }

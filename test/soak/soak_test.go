@@ -21,6 +21,7 @@ var waitTimeout = testflag.Scale(2 * time.Minute)
 
 // TestRunningClusterLosesNoPacket sends packets on all paths. In the first half nothing changes, because a
 // recompute in OVN hides faults. In the second half, other tenants make changes.
+// The idle TCP connections must then also survive a drain and a rolling deployment.
 func TestRunningClusterLosesNoPacket(t *testing.T) {
 	testflag.FullOnly(t)
 	c := startCluster(t)
@@ -66,6 +67,8 @@ func TestRunningClusterLosesNoPacket(t *testing.T) {
 		client.checkRenewals(t, half)
 	}
 	c.checkNoGrowth(t, baseline)
+	c.checkDrain(t, streams)
+	c.checkDeployment(t, streams)
 
 	if !*realTime {
 		c.nbctl(t, restoreAdvertisements...)

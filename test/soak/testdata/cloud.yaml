@@ -204,6 +204,12 @@ kind: Attachment
 metadata: {name: backend, vpc: quiet}
 spec: {tier: main, chassis: hv2}
 ---
+# A rolling deployment replaces the backend with this guest.
+apiVersion: ovn-vpc/v1
+kind: Attachment
+metadata: {name: next, vpc: quiet}
+spec: {tier: main, chassis: hv1}
+---
 apiVersion: ovn-vpc/v1
 kind: FloatingIP
 metadata: {name: server, vpc: quiet}

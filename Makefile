@@ -50,6 +50,7 @@ KERNEL_filter := TestWire/AcrossTiersNeedsBothACLs TestWire/Stateful.* TestWire/
 KERNEL_nat := TestExternal/NATPaths TestExternal/ServicePaths TestExternal/DistributedFloatingIP TestExternal/NoBypassBy.*Fragment.* \
 	TestExternal/NoBypassByConntrack TestExternal/NoBypassFromStatelessTier TestExternal/PortForwardConnections TestExternal/SNATKeeps.* \
 	TestExternal/FloatingIPConnections TestExternal/UDPServiceSendsFirst TestExternal/FragmentedReplies \
+	TestExternal/FormerBackendsFinish TestConnectionsSurviveGatewayMoves \
 	TestPathMTU/VLAN0 TestTierRoutes/Filtering TestTierRoutes/PathMTU TestTierRoutes/ChangesLeakNothing
 KERNEL_routed := TestRouted/NATPaths TestRouted/DistributedFloatingIP TestRouted/HostsAreUnreachable TestRoutedPathMTU/VLAN100 \
 	TestRoutedEvents/AgentRestart TestRoutedEvents/SwitchRestart

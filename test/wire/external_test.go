@@ -62,15 +62,14 @@ func TestExternal(t *testing.T) {
 		{"NoReturnPathThroughVIP", w.testNoReturnPathThroughVIP},
 		{"SourcePolicies", runAtFullLevel(w.testSourcePolicies)},
 		{"NoBypassByMulticastMAC", runAtFullLevel(w.testNoBypassByMulticastMAC)},
-		{"NoBypassByConntrack", runAtFullLevel(func(t *testing.T) {
-			w.checkTrackedConntrackBypass(t)
-		})},
+		{"NoBypassByConntrack", runAtFullLevel(w.checkTrackedConntrackBypass)},
 		{"NoBypassByMLD", runAtFullLevel(w.testNoBypassByMLD)},
 		{"NoBypassByFragmentation", runAtFullLevel(w.testNoBypassByFragmentation)},
 		{"NoBypassByTranslatedFragments", w.testNoBypassByTranslatedFragments},
 		{"InfrastructureBypassesACLs", runAtFullLevel(w.testInfrastructureBypassesACLs)},
 		{"DistributedRoutingPath", w.testDistributedRoutingPath},
 		{"PortForwardConnections", runAtFullLevel(w.testPortForwardConnections)},
+		{"FormerBackendsFinish", runAtFullLevel(w.testFormerBackendsFinish)},
 		{"UDPServiceSendsFirst", runAtFullLevel(w.testUDPServiceSendsFirst)},
 		{"FragmentedReplies", w.testFragmentedReplies},
 		{"UpgradeLosesNoPacket", runAtFullLevel(w.testUpgradeLosesNoPacket)},

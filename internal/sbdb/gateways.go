@@ -170,8 +170,12 @@ func cutMAC(entries []string) (mac net.HardwareAddr, networks string, found bool
 	return nil, "", false
 }
 
-// Services has the addresses and ports of a VPC's load balancers and port forwards, in any protocol.
-type Services struct{ Listeners, Backends []netip.AddrPort }
+// Services describes the load balancers and port forwards of a VPC.
+type Services struct {
+	// Addresses has the address of each listener, in any protocol.
+	Addresses                 []netip.Addr
+	TCPListeners, TCPBackends []netip.AddrPort
+}
 
 // ReadServices returns the services of some VPCs, by VPC. It transfers only the names of the other VPCs' services.
 func (s Southbound) ReadServices(ctx context.Context, vpcs []string) (map[string]Services, error) {
@@ -195,8 +199,16 @@ func (s Southbound) ReadServices(ctx context.Context, vpcs []string) (map[string
 	for _, row := range nbdb.All[*loadBalancerRow](rows) {
 		services := byVPC[row.parseVPC()]
 		for vip, backends := range row.VIPs {
-			services.Listeners = append(services.Listeners, parseList(vip, netip.ParseAddrPort)...)
-			services.Backends = append(services.Backends, parseList(backends, netip.ParseAddrPort)...)
+			listener, err := netip.ParseAddrPort(vip)
+			if err != nil {
+				continue // not a row of ovn-vpc
+			}
+
+			services.Addresses = append(services.Addresses, listener.Addr())
+			if valueOrZero(row.Protocol) == string(model.ProtoTCP) {
+				services.TCPListeners = append(services.TCPListeners, listener)
+				services.TCPBackends = append(services.TCPBackends, parseList(backends, netip.ParseAddrPort)...)
+			}
 		}
 		byVPC[row.parseVPC()] = services
 	}

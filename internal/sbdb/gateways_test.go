@@ -64,13 +64,15 @@ func TestWatchGatewaysLoadsOnlyLocalGuestsOfTheOwner(t *testing.T) {
 func TestServicesAreSelectedByVPC(t *testing.T) {
 	client, _, transact := ovsdbtest.StartServer(t, nbdb.Southbound, "ovn/ovn-sb.ovsschema")
 	const vips = `"vips":["map",[["203.0.113.10:2222","10.0.1.11:22"]]]`
-	transact(ovsdbtest.InsertRow("Load_Balancer", "a", `"name":"portforward/shop/ssh/tcp",`+vips),
-		ovsdbtest.InsertRow("Load_Balancer", "b", `"name":"portforward/bank/shop/tcp",`+vips))
+	transact(ovsdbtest.InsertRow("Load_Balancer", "a", `"name":"portforward/shop/ssh/tcp","protocol":"tcp",`+vips),
+		ovsdbtest.InsertRow("Load_Balancer", "c", `"name":"portforward/shop/vpn/udp","protocol":"udp",`+vips),
+		ovsdbtest.InsertRow("Load_Balancer", "b", `"name":"portforward/bank/shop/tcp","protocol":"tcp",`+vips))
 
 	sb := Southbound{Client: client}
 	require.Equal(t, map[string]Services{"shop": {
-		Listeners: []netip.AddrPort{netip.MustParseAddrPort("203.0.113.10:2222")},
-		Backends:  []netip.AddrPort{netip.MustParseAddrPort("10.0.1.11:22")},
+		Addresses:    []netip.Addr{netip.MustParseAddr("203.0.113.10"), netip.MustParseAddr("203.0.113.10")},
+		TCPListeners: []netip.AddrPort{netip.MustParseAddrPort("203.0.113.10:2222")},
+		TCPBackends:  []netip.AddrPort{netip.MustParseAddrPort("10.0.1.11:22")},
 	}}, ovsdbtest.Must(sb.ReadServices(t.Context(), []string{"shop"})))
 	require.Empty(t, ovsdbtest.Must(sb.ReadServices(t.Context(), []string{"none"})))
 }

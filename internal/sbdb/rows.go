@@ -161,8 +161,9 @@ func (r *addressedBindingRow) IDs() map[string]string { return r.ExternalIDs }
 
 type loadBalancerRow struct {
 	baseRow
-	Name string            `ovsdb:"name"`
-	VIPs map[string]string `ovsdb:"vips"`
+	Name     string            `ovsdb:"name"`
+	Protocol *string           `ovsdb:"protocol"`
+	VIPs     map[string]string `ovsdb:"vips"`
 }
 
 func (*loadBalancerRow) Table() string { return "Load_Balancer" }

@@ -27,8 +27,9 @@ type vpc struct {
 	sbdb.LocalVPC
 	round round
 
-	// servicePorts has the ports of the services on the addresses of the gateways. SNAT gives a connection
-	// from such a port a random one.
+	// hasSharedAddress is true if a service has the IPv4 address of a gateway.
+	hasSharedAddress bool
+	// servicePorts has the TCP ports of those services. SNAT gives a connection from such a port a random one.
 	servicePorts        map[uint16]bool
 	listeners, backends map[netip.AddrPort]bool
 }
@@ -49,13 +50,16 @@ func newVPC(name string, state sbdb.GatewayState, services sbdb.Services, roundI
 		}
 	}
 
-	for _, listener := range services.Listeners {
+	isSNATAddress := func(a netip.Addr) bool { return a.Is4() && slices.Contains(gatewayAddresses, a) }
+	v.hasSharedAddress = slices.ContainsFunc(services.Addresses, isSNATAddress)
+
+	for _, listener := range services.TCPListeners {
 		v.listeners[listener] = true
-		if listener.Addr().Is4() && slices.Contains(gatewayAddresses, listener.Addr()) {
+		if isSNATAddress(listener.Addr()) {
 			v.servicePorts[listener.Port()] = true
 		}
 	}
-	for _, backend := range services.Backends {
+	for _, backend := range services.TCPBackends {
 		v.backends[backend] = true
 	}
 	return v

@@ -35,8 +35,8 @@ func newShop() *vpc {
 		}},
 	}
 	return newVPC("shop", state, sbdb.Services{
-		Listeners: []netip.AddrPort{netip.MustParseAddrPort("203.0.113.10:2222"), netip.MustParseAddrPort("203.0.113.50:5000")},
-		Backends:  []netip.AddrPort{netip.MustParseAddrPort("10.0.1.11:22")},
+		TCPListeners: []netip.AddrPort{netip.MustParseAddrPort("203.0.113.10:2222"), netip.MustParseAddrPort("203.0.113.50:5000")},
+		TCPBackends:  []netip.AddrPort{netip.MustParseAddrPort("10.0.1.11:22")},
 	}, 2)
 }
 

@@ -224,8 +224,8 @@ func (s *Service) describeVPCs(ctx context.Context, sb sbdb.Southbound, state sb
 	var vpcs []*vpc
 	for name, progress := range due {
 		v := newVPC(name, state, services[name], progress.round)
-		// Before OVN 24.09, a service on the gateway's address gives all connections a random port. See vpc.servicePorts.
-		if len(v.servicePorts) == 0 || sb.CanMatchNAT() {
+		// Before OVN 24.09, a service on the gateway's address gives all connections a random port.
+		if !v.hasSharedAddress || sb.CanMatchNAT() {
 			vpcs = append(vpcs, v)
 		}
 	}

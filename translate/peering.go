@@ -24,7 +24,7 @@ import (
 //	Logical_Router_Policy        31001  from that port, from 10.1.0.0/16 to 10.0.1.0/24  allow
 //	Logical_Router_Policy        31000  everything else from that port                   drop
 //
-// The transit switch and its two ports belong to the VPC whose name sorts first.
+// The transit switch and its ports belong to the VPC whose name sorts first.
 
 // PeeringPortName returns the name of the Logical_Router_Port of a VPC that leads to a peer.
 func PeeringPortName(vpc, peer string) string { return peeringName(vpc, peer) + "/gw" }
@@ -106,5 +106,23 @@ func (b *builder) addTransitSwitch(link model.PeerLink) {
 			Addresses: []string{"router"},
 			Options:   map[string]string{"router-port": PeeringPortName(side.Local.VPC, side.Remote.VPC)},
 		})
+		b.addNeighborPort(sw.UUID, key+"/"+side.Local.VPC+"/neighbor", side)
 	}
+}
+
+// addNeighborPort gives the peer's router the MAC of the local router port.
+//
+// A router with a gateway has the option dynamic_neigh_routers, so ovn-northd gives it no flows with the MACs of
+// other routers. It would have to learn its peer's MAC, which needs the southbound database, and again each time
+// the entry expires. Such a router still gets flows for the addresses of all other switch ports, so this port repeats
+// those of the router port. Its type is "external", because the switch then neither delivers frames to the port
+// nor answers ARP for it. Without an HA chassis group, no chassis binds the port.
+func (b *builder) addNeighborPort(switchUUID, key string, side model.PeerLink) {
+	address, mac := transitAddresses(side)
+	b.addPortToSwitch(switchUUID, key, &nbdb.LogicalSwitchPort{
+		// No attachment can take this name, because interface IDs of the form VPC/NAME/rtr are reserved.
+		Name:      side.Local.VPC + "/neighbor." + side.Remote.VPC + "/rtr",
+		Type:      "external",
+		Addresses: []string{formatPortAddresses(mac, []netip.Addr{address.Addr(), LinkLocal(mac)})},
+	})
 }

@@ -36,6 +36,7 @@ func TestPeering(t *testing.T) {
 	w.ops2 = w.addGuest(t, 1, "ops", "main", "ops-2", "10.20.1.12", "fd00:20:1::12", ", portSecurity: false")
 	w.zoo = w.addGuest(t, 2, "zoo", "main", "zoo-1", "10.30.1.11", "fd00:30:1::11", "")
 	t.Run("Paths", w.testPeerPaths)
+	t.Run("NeedsNoLearnedMAC", w.testPeersNeedNoLearnedMAC)
 	t.Run("NeedsConsent", w.testPeerNeedsConsent)
 	t.Run("BothACLsApply", w.testBothACLsApply)
 	t.Run("PeersThatBothSend", runAtFullLevel(w.testPeersThatBothSend))
@@ -83,6 +84,14 @@ func (w *peeringLab) testPeerPaths(t *testing.T) {
 	w.requirePaths(t, "one hypervisor", w.ops1, w.web1, underlayCounts{})
 	w.requirePaths(t, "two hypervisors", w.ops1, w.app2, underlayCounts{{pingCount, pingCount}, {pingCount, pingCount}, {}})
 	waitForEcho(t, w.app1.Guest, "tcp", "192.0.2.7:80")
+}
+
+// testPeersNeedNoLearnedMAC follows testPeerPaths. The router of shop has a gateway, so by default it would have
+// learned the MACs of its peers by now.
+func (w *peeringLab) testPeersNeedNoLearnedMAC(t *testing.T) {
+	ports, err := w.lab.Sandbox().SBCtl(t.Context(), "--bare", "--columns=logical_port", "list", "MAC_Binding")
+	require.NoError(t, err)
+	require.NotContains(t, ports, "/peer.")
 }
 
 func (w *peeringLab) testPeerNeedsConsent(t *testing.T) {

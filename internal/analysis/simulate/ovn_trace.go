@@ -90,7 +90,7 @@ func (o *OVN) traceVia(p match.Packet, nextHop netip.Addr) (Verdict, error) {
 		v = o.ParseSummary(summary, p.Inport)
 		out := o.Network.routerPorts[v.lastPort]
 		if v.Outcome == api.OutcomeNoHost && out != nil && out.peering {
-			v.Outcome = v.outcomeOfLeaving() // a router with a gateway learns the peer's MAC only with the first packet
+			v.Outcome = v.outcomeOfLeaving() // with the rows of an older release, the router must first learn the peer's MAC
 		}
 
 		v.checkedPort = findCheckedPort(summary)

@@ -151,6 +151,9 @@ func (v *Validator) checkVPCSize(vpc string) {
 	if changed := v.lastInput(vpc, KindACL, KindAddressGroup, KindTier); changed != nil {
 		v.addDiagnostics(checkMatchLimits(v.view, changed)...)
 	}
+	if changed := v.lastInput(vpc, KindRoute, KindTier); changed != nil {
+		v.checkGrowth(changed, countRouteMatches, MaxRouteMatches, "matches for routes with several next hops (routes x tier prefixes)")
+	}
 
 	v.checkStructureSize(vpc)
 }

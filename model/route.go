@@ -17,6 +17,10 @@ import (
 const (
 	MaxRoutes   = 256 // per VPC
 	MaxNextHops = 16  // per route
+
+	// MaxRouteMatches limits the VPC's tier prefixes multiplied by the number of its Routes that need router policies.
+	// Such a Route costs two to four OpenFlow flows for each tier prefix.
+	MaxRouteMatches = 20_000
 )
 
 // RouteSpec is the spec of a Route, a static route on the VPC's router.
@@ -73,6 +77,42 @@ func (s *RouteSpec) NextHopAddress(hop Spec) netip.Addr {
 		return s.family().findFirst(vip.Addresses)
 	}
 	return s.family().findFirst(hop.(*AttachmentSpec).Addresses)
+}
+
+// IsSpread reports whether the route spreads connections over several next hops.
+func (s *RouteSpec) IsSpread() bool { return len(s.NextHops) > 1 }
+
+// ListSpreadDestinations returns the destinations of a VPC's Routes that have several next hops.
+func ListSpreadDestinations(v View, vpc string) (destinations []netip.Prefix) {
+	for _, r := range List(v, vpc, KindRoute) {
+		if spec := r.Spec.(*RouteSpec); spec.IsSpread() {
+			destinations = append(destinations, spec.Destination)
+		}
+	}
+	return destinations
+}
+
+// NeedsChoice reports whether router policies select the route's next hop. They do if the route has several next hops,
+// or if it takes a part of such a route's destination. spread is the result of ListSpreadDestinations.
+func (s *RouteSpec) NeedsChoice(spread []netip.Prefix) bool {
+	if s.IsTierRoute() || s.Blackhole {
+		return false
+	}
+	return slices.ContainsFunc(spread, func(p netip.Prefix) bool {
+		return p.Bits() <= s.Destination.Bits() && p.Contains(s.Destination.Addr())
+	})
+}
+
+// countRouteMatches returns a VPC's usage of MaxRouteMatches.
+func countRouteMatches(v View, vpc string) int {
+	spread := ListSpreadDestinations(v, vpc)
+	routes := 0
+	for _, r := range List(v, vpc, KindRoute) {
+		if r.Spec.(*RouteSpec).NeedsChoice(spread) {
+			routes++
+		}
+	}
+	return routes * totalPrefixes(List(v, vpc, KindTier))
 }
 
 func (s *RouteSpec) family() IPFamily { return familyOf(s.Destination.Addr()) }

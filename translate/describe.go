@@ -101,10 +101,10 @@ func DescribePolicy(key string) string {
 	}[purposeOf(key)]
 }
 
-// TierRouteOf returns the name of the Route that has a router policy with the given key. ok is false for other policies.
+// TierRouteOf returns the name of the tier route that has a router policy with the given key. ok is false for other policies.
 func TierRouteOf(key string) (route string, ok bool) {
 	parts := strings.Split(key, "/")
-	if len(parts) < 4 || parts[0] != "route" {
+	if len(parts) < 5 || parts[0] != "route" { // route/VPC/NAME/TIER/PURPOSE
 		return "", false
 	}
 	return parts[2], true

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -75,18 +76,35 @@ func (b *builder) addPeering() {
 		route.OutputPort = &port.Name
 	}
 
-	// Without these policies, the peer could spoof sources and use the VPC's gateways, routes and other peers.
-	fromPeer := match.Port(match.Inport, port.Name)
+	b.addPeerPolicies(link)
+	b.addPeerMarker(link)
+	if ownsTransitSwitch(link) {
+		b.addTransitSwitch(link)
+	}
+}
+
+// addPeerPolicies drops the packets from a peer that are not between the offered prefixes. Otherwise the peer
+// could spoof sources and use the VPC's gateways, routes and other peers.
+func (b *builder) addPeerPolicies(link model.PeerLink) {
+	vpc := link.Local.VPC
+	fromPeer := match.Port(match.Inport, PeeringPortName(vpc, link.Remote.VPC))
+
+	// An allow would hide the policy that chooses among the next hops of a Route: see next_hop_choice.go.
+	// If the peer can use such a Route, the drop lists all other addresses instead, which takes more flows.
+	isOffered := func(destination netip.Prefix) bool {
+		return slices.ContainsFunc(link.Local.Prefixes, destination.Overlaps)
+	}
+	if slices.ContainsFunc(model.ListSpreadDestinations(b.view, vpc), isOffered) {
+		notOffered := match.Or(matchSource(complementOf(link.Remote.Prefixes)...), matchDestination(complementOf(link.Local.Prefixes)...))
+		b.addPolicy(vpc, b.rowKey("not-offered"), prioNotOfferedPolicy, "drop", match.And(fromPeer, notOffered))
+		return
+	}
+
 	offered := match.Or(
 		match.And(match.Addrs(match.IP4Src, link.Remote.Prefixes...), match.Addrs(match.IP4Dst, link.Local.Prefixes...)),
 		match.And(match.Addrs(match.IP6Src, link.Remote.Prefixes...), match.Addrs(match.IP6Dst, link.Local.Prefixes...)))
 	b.addPolicy(vpc, b.rowKey("offered"), prioOfferedPolicy, "allow", match.And(fromPeer, offered))
 	b.addPolicy(vpc, b.rowKey("not-offered"), prioNotOfferedPolicy, "drop", fromPeer)
-
-	b.addPeerMarker(link)
-	if ownsTransitSwitch(link) {
-		b.addTransitSwitch(link)
-	}
 }
 
 // addTransitSwitch connects the two routers. A direct link would fail if either is not distributed.

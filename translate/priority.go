@@ -117,6 +117,11 @@ const (
 	prioResolverGuardPolicy = 32002
 	// See addLinkLocalPolicy.
 	prioLinkLocalPolicy = 32000
+	// See addChoice. Each bit of a Route's prefix adds numChoicePriorities to these, so they end at 31993.
+	prioSameTierChoicePolicy = 31606
+	prioForgedChoicePolicy   = 31605
+	prioTierChoicePolicy     = 31604
+	numChoicePriorities      = 3
 	// See addTierRoute.
 	prioTierRouteForgedPolicy = 31602
 	prioReroutePolicy         = 31601
@@ -130,6 +135,8 @@ const (
 	// See addPeering.
 	prioOfferedPolicy    = 31001
 	prioNotOfferedPolicy = 31000
+	// See addChoice. Each bit of a Route's prefix adds 1.
+	prioOtherChoicePolicy = 100
 )
 
 // numRulePriorities is the number of priorities available to rules.

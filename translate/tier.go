@@ -53,7 +53,7 @@ func (b *builder) addTier(spec *model.TierSpec) {
 
 	b.addRouterPort(spec, vpc)
 	b.addGatewayPolicies(spec)
-	if b.tracksInTier(acl) || b.hasSecurityGroups() || model.HasPeerings(b.view, m.VPC) {
+	if b.validatesSources(b.resource) {
 		b.addSourcePolicies(spec)
 	}
 

@@ -73,7 +73,7 @@ func (b *builder) addTierRoute(spec *model.RouteSpec) {
 
 	// The router knows the MAC of an attachment, but must ask for that of a virtual IP.
 	if spec.Destination.Addr().Is6() && !spec.Blackhole && spec.NextHops[0].VirtualIP != "" {
-		b.addSolicitationRoute(b.findNextHopAddress(spec, spec.NextHops[0]))
+		b.addSolicitationRoute(b.rowKey("solicitation"), b.findNextHopAddress(spec, spec.NextHops[0]))
 	}
 }
 
@@ -85,9 +85,9 @@ const UnusedRouteTable = nbdb.KeyPrefix + "unused"
 // OVN sends a neighbor solicitation to the next hop's multicast group (RFC 4861, 7.2.2) only if a static
 // route has that next hop. Otherwise it uses the group of the packet's destination, and gets no answer.
 // All traffic would then stop as soon as the next hop's MAC binding expires.
-func (b *builder) addSolicitationRoute(nextHop netip.Addr) {
+func (b *builder) addSolicitationRoute(key string, nextHop netip.Addr) {
 	router := RouterUUID(b.owner, b.resource.Scope())
-	route := b.addStaticRoute(router, b.rowKey("solicitation"), iputil.HostPrefix(nextHop), nextHop.String())
+	route := b.addStaticRoute(router, key, iputil.HostPrefix(nextHop), nextHop.String())
 	route.RouteTable = UnusedRouteTable
 }
 

@@ -71,6 +71,20 @@ func (b *builder) listInternalVIPs() (vips []netip.Addr) {
 	return vips
 }
 
+// validatesSources reports whether a tier needs the policies of addSourcePolicies.
+func (b *builder) validatesSources(tier *model.Resource) bool {
+	vpc := b.resource.Scope()
+	if b.hasSecurityGroups() || model.HasPeerings(b.view, vpc) {
+		return true
+	}
+	if !model.HasServices(b.view, vpc) {
+		return false
+	}
+
+	acl := b.tierACL(tier)
+	return acl != nil && b.tracksInTier(acl)
+}
+
 // addSourcePolicies drops routed packets with a source in the tier unless they come from that tier.
 // Such a packet could pass the ACL as part of a tracked connection inside the tier.
 func (b *builder) addSourcePolicies(spec *model.TierSpec) {

@@ -2,6 +2,7 @@ package analysis_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 
@@ -100,7 +101,9 @@ func TestStoredRouteFollowsItsNextHops(t *testing.T) {
 
 	nextHops := func() []string {
 		f.requireNoDrift()
-		return strings.Fields(f.nbctl("--bare", "--columns=nexthop", "find", "Logical_Router_Static_Route", "ip_prefix=172.16.0.0/16"))
+		static := f.nbctl("--bare", "--columns=nexthop", "find", "Logical_Router_Static_Route", "ip_prefix=172.16.0.0/16")
+		rerouted := f.nbctl("--bare", "--columns=nexthops", "find", "Logical_Router_Policy", "action=reroute")
+		return slices.Compact(slices.Sorted(strings.FieldsSeq(static + " " + rerouted)))
 	}
 	f.apply(document("Attachment", "shop", "b", "tier: edge, addresses: [10.0.9.13], portSecurity: false"))
 	require.ElementsMatch(t, []string{"10.0.9.11", "10.0.9.13"}, nextHops())

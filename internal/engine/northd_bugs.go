@@ -60,13 +60,6 @@ var northdBugs = []northdBug{{
 	trigger: changesNATOfAdvertisingRouter,
 	harm:    "periodic router advertisements stop, so guests lose their IPv6 default route",
 }, {
-	// This version appends a new next hop to its ECMP group, but a recompute numbers the next hops in another order.
-	// The connections through a firewall would thus break later, when any tenant causes a recompute.
-	since:   "26.09",
-	fixedIn: notFixed,
-	trigger: changesStaticRoute,
-	harm:    "the next recompute moves established connections to another next hop",
-}, {
 	since:   "23.09",
 	fixedIn: notFixed,
 	trigger: repairsDrift,
@@ -150,14 +143,6 @@ func changesNATOfAdvertisingRouter(s step) bool {
 			return false
 		}
 		return translate.IsOnAdvertisingRouter(s.plan.Desired, row.Key)
-	})
-}
-
-// changesStaticRoute includes all routes, because a row does not show whether its destination has other next hops.
-// Earlier versions of ovn-northd recompute after any such change by themselves.
-func changesStaticRoute(s step) bool {
-	return slices.ContainsFunc(s.transaction().Rows, func(row txn.RowChange) bool {
-		return row.Table == nbdb.LogicalRouterStaticRouteTable
 	})
 }
 

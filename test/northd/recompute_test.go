@@ -61,7 +61,6 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 		since2309      = version >= "23.09"
 		since2503      = version >= "25.03"
 		since2603      = version >= "26.03"
-		since2609      = version >= "26.09"
 		from2503To2509 = since2503 && !since2603
 	)
 	cases := []struct {
@@ -97,8 +96,10 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 		{"PublicBackendWithIPv6", balancer("scheme: public, backends: [a]"), balancer("scheme: public, backends: [a, b]"), since2603},
 		{"InternalBackendWithIPv6", balancer("scheme: internal, tier: t, backends: [a]"), balancer("scheme: internal, tier: t, backends: [a, b]"), false},
 
-		{"AddNextHop", route("{attachment: hop-a}"), route("{attachment: hop-a}, {attachment: hop-b}"), since2609},
-		{"AddOtherNextHop", route("{attachment: hop-b}"), route("{attachment: hop-a}, {attachment: hop-b}"), since2609},
+		{"AddNextHop", route("{attachment: hop-a}"), route("{attachment: hop-a}, {attachment: hop-b}"), false},
+		{"AddOtherNextHop", route("{attachment: hop-b}"), route("{attachment: hop-a}, {attachment: hop-b}"), false},
+
+		{"AddRoute", "", document("Route", "x", "destination: 172.16.0.0/24, blackhole: true"), from2503To2509}, // for the gateway's ACL rows
 
 		{"DeleteTier", document("Tier", "x", "cidrs: [10.0.8.0/24]"), "", since2503},
 	}

@@ -370,9 +370,34 @@ func (v *VPC) route(path Path, in link) []Path {
 	var paths []Path
 	for _, hop := range e.nextHops {
 		path.NextHop = hop
-		paths = append(paths, v.forward(path, in, link{tier: v.FindTier(hop)}, hop)...)
+		paths = append(paths, v.forwardToNextHop(path, in, e.nextHops)...)
 	}
 	return paths
+}
+
+// forwardToNextHop sends a packet to path.NextHop, which is one of the next hops of a Route.
+func (v *VPC) forwardToNextHop(path Path, in link, hops []netip.Addr) []Path {
+	out := link{tier: v.FindTier(path.NextHop)}
+	isInOtherTier := func(hop netip.Addr) bool { return v.FindTier(hop) != out.tier }
+	isInSendersTier := func(hop netip.Addr) bool { return v.FindTier(hop) == in.tier }
+	src := path.Packet.Src
+	home := v.FindTier(src)
+	if home == nil || !slices.ContainsFunc(hops, isInOtherTier) || !slices.ContainsFunc(hops, isInSendersTier) {
+		return v.forward(path, in, out, path.NextHop)
+	}
+
+	// The next hops are in several tiers, including the sender's. A packet from that tier's gateway stays in the tier.
+	// All other sources are validated even if the packet would return to its tier, which reach does not know.
+	isForged := home != in.tier && (home.isRouterAddress(src) || home.validatesSources())
+	switch {
+	case in.tier.isRouterAddress(src) && in != out && !v.options.AssumeGuests:
+		return nil
+	case isForged && !v.options.AssumeGuests:
+		return path.end(api.OutcomeDropped)
+	case isForged:
+		path.ignoresDrop = true
+	}
+	return v.forward(path, in, out, path.NextHop)
 }
 
 // keepsForItself reports whether the router answers or drops a packet to one of its addresses without routing it.

@@ -3,8 +3,10 @@ package simulate
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
+	"github.com/ovn-vpc/ovn-vpc/translate"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
@@ -32,7 +34,7 @@ func (w *walker) applyPolicies(in, out *routerPort, nextHop netip.Addr, p match.
 			return nil, netip.Addr{}
 		}
 
-		newHop, err := parseReroute(row)
+		newHop, err := w.selectReroute(row)
 		if err != nil {
 			w.fail(err)
 			return nil, netip.Addr{}
@@ -43,7 +45,8 @@ func (w *walker) applyPolicies(in, out *routerPort, nextHop netip.Addr, p match.
 		}
 
 		w.addStep(step)
-		w.verdict.Rerouted = true
+		_, isTierRoute := translate.TierRouteOf(step.Key) // any other reroute chooses among the next hops of a static route
+		w.verdict.Rerouted = w.verdict.Rerouted || isTierRoute
 		w.verdict.NextHop = newHop
 		return newOut, newHop
 	}
@@ -63,12 +66,16 @@ func (w *walker) reroutesLocalPacket(in *routerPort, p match.Packet) bool {
 	return trial.verdict.Rerouted
 }
 
-// parseReroute returns the next hop of a policy. It returns an error unless the row is a reroute as ovn-vpc writes it.
-func parseReroute(row *nbdb.LogicalRouterPolicy) (netip.Addr, error) {
+// selectReroute returns the next hop of a policy that WalkOptions.NextHop selects, or else the first.
+// It returns an error unless the row is a reroute as ovn-vpc writes it.
+func (w *walker) selectReroute(row *nbdb.LogicalRouterPolicy) (netip.Addr, error) {
 	if row.Action != nbdb.LogicalRouterPolicyActionReroute || !isManaged(row) {
 		return netip.Addr{}, fmt.Errorf("unsupported action %q in %s %s", row.Action, row.Table(), row.UUID)
 	}
-	if len(row.Nexthops) == 1 {
+	if slices.Contains(row.Nexthops, w.opts.NextHop.String()) {
+		return w.opts.NextHop, nil
+	}
+	if len(row.Nexthops) > 0 {
 		if nextHop, err := netip.ParseAddr(row.Nexthops[0]); err == nil {
 			return nextHop, nil
 		}

@@ -77,7 +77,8 @@ func (w *walker) selectRoute(in *routerPort, dst netip.Addr) (*routerPort, netip
 }
 
 // findStaticRoutes returns the routes with the longest prefix that contains dst: one route, or an
-// ECMP group. The prefix must be longer than that of the connected network, which wins a tie.
+// ECMP group, as older releases wrote it for several next hops. The prefix must be longer than that of the
+// connected network, which wins a tie.
 func (r *logicalRouter) findStaticRoutes(dst netip.Addr, connectedBits int) []staticRoute {
 	var group []staticRoute
 	for _, route := range r.routes {

@@ -17,7 +17,7 @@ type WalkOptions struct {
 	// Port names a guest's switch port, a localnet port, or a router port. A packet starts at a router port if it
 	// comes from a peer VPC, or if the caller wants to test a tier's rules without a way through a gateway.
 	Port string
-	// NextHop selects a member of an ECMP group. The default is any member.
+	// NextHop selects one of the next hops of a Route. The default is any of them.
 	NextHop netip.Addr
 	// IgnoreRoutes disables static routes and the routes to external networks.
 	IgnoreRoutes bool
@@ -44,7 +44,7 @@ type Verdict struct {
 	// Route and NextHop are set if the packet, or the router's reply, takes a static route.
 	Route   *nbdb.LogicalRouterStaticRoute
 	NextHop netip.Addr
-	// Rerouted is true if a policy overrode the route. NextHop is then the next hop of that policy.
+	// Rerouted is true if a tier route overrode the route. NextHop is then the next hop of that tier route.
 	Rerouted bool
 
 	// Replied is true if a router generated a reply, whose outcome the verdict describes.

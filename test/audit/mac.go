@@ -48,7 +48,7 @@ func (x macIndex) update(r *row, present bool) {
 // macsOf returns the MACs of a switch port, router port or NAT row. The additional addresses of a
 // switch port of type router repeat the MAC of its router port, and are omitted.
 func macsOf(r *row) (macs []macAddress) {
-	if r.owner() == "" || r.get("options")["router-port"] != "" {
+	if r.owner() == "" || r.get("options")["router-port"] != "" || isNeighborPort(r) {
 		return nil
 	}
 	column := map[string]string{

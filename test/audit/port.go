@@ -67,6 +67,10 @@ func (c *checker) findOverlaps(ports []string) (found findings) {
 
 // addressesOf returns the IP addresses of a switch port or router port.
 func addressesOf(port *row) (addresses []netip.Addr) {
+	if isNeighborPort(port) {
+		return nil
+	}
+
 	for element := range port.get("addresses") {
 		for word := range strings.FieldsSeq(element) {
 			if address, err := netip.ParseAddr(word); err == nil {
@@ -78,6 +82,12 @@ func addressesOf(port *row) (addresses []netip.Addr) {
 		addresses = append(addresses, network.Addr())
 	}
 	return addresses
+}
+
+// isNeighborPort reports whether a row is a port that repeats the addresses of a router port for a peer. It gets no frames.
+func isNeighborPort(r *row) bool {
+	_, isExternal := r.get("type")["external"]
+	return isExternal && strings.HasPrefix(r.label(translate.KeyKey), "peering/")
 }
 
 // networksOf omits link-local networks, which all links between routers reuse.

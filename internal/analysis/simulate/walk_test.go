@@ -247,6 +247,11 @@ func TestWalkFollowsManagedReroutes(t *testing.T) {
 			packet: udpPacket("a1", "a2"),
 			want:   api.OutcomeRejected, steps: []string{"reroute", "b-to-lport-1"},
 		},
+		"the first of several next hops is the default": {
+			topology: newTopology().withReroute("reroute", "10.0.2.99", "10.0.2.11"),
+			packet:   udpPacket("a1", "a2"),
+			want:     api.OutcomeNoHost, steps: []string{"reroute"},
+		},
 		"no port has the next hop's address": {
 			topology: newTopology().withReroute("reroute", "10.0.2.99"),
 			packet:   udpPacket("a1", "a2"),
@@ -260,7 +265,7 @@ func TestWalkFollowsManagedReroutes(t *testing.T) {
 	})
 	_, err := newTopology().withReroute("", "10.0.2.11").walk(t, "a1", udpPacket("a1", "a2"))
 	require.ErrorContains(t, err, `unsupported action "reroute" in Logical_Router_Policy reroute`)
-	_, err = newTopology().withReroute("reroute", "10.0.2.11", "10.0.2.12").walk(t, "a1", udpPacket("a1", "a2"))
+	_, err = newTopology().withReroute("reroute").walk(t, "a1", udpPacket("a1", "a2"))
 	require.ErrorContains(t, err, "unsupported next hops")
 }
 

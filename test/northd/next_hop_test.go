@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,8 +39,8 @@ func TestOtherVPCsDoNotReorderNextHops(t *testing.T) {
 			vpc := fmt.Sprintf("other-%d-%d", i, j)
 			documents += "---\n" + fmt.Sprintf(vpcDocument, vpc) + "\n"
 			for n := range 2 {
-				documents += fmt.Sprintf("---\n{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: t%d, vpc: %s}, spec: {cidrs: [10.0.%[1]d.0/24]}}\n",
-					n, vpc)
+				tier := document("Tier", fmt.Sprint("t", n), fmt.Sprintf("cidrs: [10.0.%d.0/24]", n))
+				documents += strings.ReplaceAll(tier, "vpc: v}", "vpc: "+vpc+"}")
 			}
 		}
 	}

@@ -42,7 +42,8 @@ func nextHopDocuments() []oracle.Document {
 		for _, name := range route[1:] {
 			hops = append(hops, oracle.Document{"attachment": name})
 		}
-		documents = append(documents, oracle.NewDocument("Route", "v", fmt.Sprint("r", i), oracle.Document{"destination": route[0], "nextHops": hops}))
+		spec := oracle.Document{"destination": route[0], "nextHops": hops}
+		documents = append(documents, oracle.NewDocument("Route", "v", fmt.Sprint("r", i), spec))
 	}
 	return documents
 }

@@ -336,7 +336,7 @@ func (t Transition) listKeptSNAT() []Disruption {
 }
 
 func (s *PortForwardSpec) disruptions(t Transition) []Disruption {
-	return append(t.listKeptConnections(), t.listLostSNATPorts()...)
+	return t.listLostSNATPorts()
 }
 
 func (s *LoadBalancerSpec) disruptions(t Transition) []Disruption {

@@ -175,8 +175,6 @@ func scanForDuplicateKeys(d *json.Decoder) error {
 // encodeUnescaped is like json.Marshal for a part of a body. json.Marshal would replace each "<" with six bytes.
 func encodeUnescaped(value any) ([]byte, error) {
 	var data bytes.Buffer
-	encoder := json.NewEncoder(&data)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(value)
+	err := encodeJSON(&data, value)
 	return data.Bytes(), err
 }

@@ -56,6 +56,7 @@ func (b *builder) addReplyRows(gateway *model.Resource, s *model.Service) {
 		return
 	}
 
+	// Both kinds of row share this set.
 	key := b.rowKey(reassemblyPurpose + gateway.Metadata.Name)
 	name := strings.Join([]string{"_nobody", strings.ToLower(string(b.resource.Kind)), b.resource.Metadata.Name, gateway.Metadata.Name}, ".")
 	nobody := &nbdb.AddressSet{

@@ -37,9 +37,9 @@ const drainExample = `  # List the gateways that would move
 
 const undrainLong = `End the maintenance of a chassis that "ovn-vpc drain" has started.
 
-The gateways that prefer the chassis return to it, which breaks their SNAT
-connections. They do not return while a server has drained the chassis because
-it is unresponsive, or because another chassis has a better uplink.
+The gateways that prefer the chassis return to it, which pauses their traffic.
+They do not return while a server has drained the chassis because it is
+unresponsive, or because another chassis has a better uplink.
 
 The command also ends the hold-down of a chassis that has failed repeatedly.
 

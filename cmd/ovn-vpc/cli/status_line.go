@@ -122,8 +122,8 @@ func (s *statusLine) erase() {
 	}
 }
 
-// toPrintableASCII replaces other characters with "?". A status may come from a server, and must not send
-// control characters to the terminal.
+// toPrintableASCII replaces other characters with "?". A status may come from a server. Unlike with
+// diag.Escape, each byte of the result takes one column, so the line can be cut to the terminal's width.
 func toPrintableASCII(r rune) rune {
 	if r > unicode.MaxASCII || !unicode.IsPrint(r) {
 		return '?'

@@ -28,7 +28,8 @@ Each role includes the permissions of the previous one:
 
     viewer    read, watch and plan
     editor    change VPCs and their resources
-    operator  set chassis, migratingTo, plug and interfaceID
+    operator  set chassis, migratingTo, plug, interfaceID and bandwidth;
+              choose the offering of a new VPC, if the entry names none
     admin     repair drift
 
 Patterns are shell globs that match VPC names, for example:

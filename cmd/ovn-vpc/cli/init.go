@@ -56,7 +56,7 @@ func (a *app) newInitCommand() *cobra.Command {
 			return err
 		}
 		if *out == "-" {
-			a.printer.PrintExact(string(spec))
+			a.printer.PrintExact(spec)
 			return nil
 		}
 		return a.writeStarter(cmp.Or(*out, name+".yaml"), name, spec)

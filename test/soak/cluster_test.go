@@ -117,7 +117,7 @@ func (c *cluster) setUpHypervisor(t *testing.T, h *lab.Hypervisor) {
 	if !*realTime {
 		// The short run shares the machine with other tests. If they stall ovs-vswitchd for three seconds, the uplink checks
 		// fail. Their repeated probes then fill the queue of the uplink, and the server moves the gateways. Both lose packets.
-		flags = append(flags, "--services=plugs,routes,dns,observe,wake")
+		flags = append(flags, "--services=plugs,routes,dns,observe")
 	}
 
 	agent, err := h.StartAgent(c.program, flags...)

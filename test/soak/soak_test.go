@@ -67,7 +67,9 @@ func TestRunningClusterLosesNoPacket(t *testing.T) {
 		client.checkRenewals(t, half)
 	}
 	c.checkNoGrowth(t, baseline)
-	c.checkDrain(t, streams)
+	if *realTime { // a drain needs the uplink checks, which the short run turns off
+		c.checkDrain(t, streams)
+	}
 	c.checkDeployment(t, streams)
 
 	if !*realTime {

@@ -67,6 +67,7 @@ func (s *Server) engineOptions(c *requestContext, a plan.Authorizer) engine.Opti
 		Manager:              cmp.Or(c.stringParam("manager"), s.engine.Manager),
 		Authorizer:           a,
 		HideHosts:            !c.principal.HasGlobalRole(auth.Viewer),
+		MaxPlanSize:          c.planSizeLimit(),
 		OverrideExpectations: c.boolParam("overrideExpectations"),
 		OverwriteCorrupt:     c.boolParam("overwriteCorrupt"),
 	}

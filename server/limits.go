@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
 )
@@ -24,6 +25,9 @@ const (
 	// maxDeletionVPCs is the same for a deletion, which may scan the tables for each VPC. For a few
 	// more, the store would read the rows of all VPCs instead.
 	maxDeletionVPCs = 30
+	// maxPlanSize limits the changed resources and rows for such a caller. Each takes about 10 KB, and
+	// the size of the body says little about their number: with aliases, a rule is written with three bytes.
+	maxPlanSize = 25_000
 )
 
 // isListParam reports whether a query parameter is a list or a cursor that only the size of the header limits.
@@ -37,4 +41,13 @@ func (c *requestContext) checkVPCCount(count, limit int) error {
 		return problem.New(problem.Invalid, "the request names %d VPCs, but the limit is %d (split the request)", count, limit)
 	}
 	return nil
+}
+
+// planSizeLimit returns the caller's engine.Options.MaxPlanSize.
+// A caller that may view all VPCs has none, so that it can restore an export.
+func (c *requestContext) planSizeLimit() int {
+	if c.principal.HasGlobalRole(auth.Viewer) {
+		return plan.UnlimitedSize
+	}
+	return maxPlanSize
 }

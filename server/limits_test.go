@@ -186,6 +186,19 @@ func TestLargeResultsAreLimited(t *testing.T) {
 	send(t, "POST", query+"&from=a0", vpc).requireStatus(http.StatusOK)
 }
 
+func TestPlansOfManyLargeVPCsAreLimited(t *testing.T) {
+	testflag.FullOnly(t)
+	send := serveTenant(t)
+	body := attack{
+		unit: flowDocument("VPC", "", "red-#", "cidrs: [10.0.0.0/16]") +
+			flowDocument("ACL", "red-#", "l", "rules: [&a {action: deny}"+strings.Repeat(",*a", 900)+"]") +
+			flowDocument("Tier", "red-#", "t", "cidrs: [10.0.1.0/24], acl: l"),
+		count: 40,
+	}.buildBody()
+	p := send(t, "POST", "/v1/plan", body).requireProblem(http.StatusUnprocessableEntity, "invalid")
+	require.Contains(t, p.Detail, "more than 25000 resources and rows in several VPCs")
+}
+
 func TestLongQueriesAreRejected(t *testing.T) {
 	send := serveTenant(t)
 	for path, problem := range map[string]string{

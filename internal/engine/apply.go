@@ -67,6 +67,7 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 				return nil, err
 			}
 			r.Mutations = append(e.putMutations(set.Resources), deletions...)
+			r.MaxSize = e.MaxPlanSize
 
 			var warnings diag.Diagnostics
 			if prune {

@@ -81,6 +81,9 @@ type Options struct {
 	// SkipQuotas makes Get omit the quotas of a VPC. Without a cache, counting them can read the records of all VPCs.
 	SkipQuotas bool
 
+	// MaxPlanSize is the plan.Request.MaxSize of an apply and of its plan.
+	MaxPlanSize int
+
 	// OverrideExpectations allows changes that break expectations.
 	OverrideExpectations bool
 	// OverwriteCorrupt allows overwriting and deleting corrupt records.

@@ -3,6 +3,7 @@ package plan
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
@@ -128,7 +129,13 @@ type Request struct {
 	Salt uint64
 	// Checks selects the reads that serve only to explain a failure in advance.
 	Checks Checks
+	// MaxSize, unless it is UnlimitedSize, bounds the memory of a plan for many VPCs. The plan fails if the VPCs
+	// before its last one change more resources and rows. One VPC always fits, because its change cannot be split.
+	MaxSize int
 }
+
+// UnlimitedSize disables Request.MaxSize.
+const UnlimitedSize = 0
 
 // Checks are optional reads. Without them the database still rejects a duplicate or a
 // dangling reference, but unmanaged ports do not count towards the port limit.
@@ -178,6 +185,7 @@ type planner struct {
 	scopes    map[string]*scopePlanner
 	changes   map[model.ID]*change // of all scopes
 	inputs    []*model.Resource    // the written resources, with their allocated values
+	size      int                  // the changed resources and rows of the scopes so far; see Request.MaxSize
 	reversed  bool                 // the scopes commit in reverse order; see chooseCommitOrder
 
 	unreadable       []model.ID // the resources whose records stay lost or corrupt after the plan
@@ -361,6 +369,9 @@ func (p *planner) planScopes(ctx context.Context) error {
 		progress.ReportVPCs(ctx, "planning", planned, total)
 		planned += countVPCs(g.scopes)
 
+		if err := p.checkSizeBefore(g); err != nil {
+			return err
+		}
 		if err := g.compareRows(ctx); err != nil {
 			return err
 		}
@@ -388,6 +399,21 @@ func (p *planner) planScopes(ctx context.Context) error {
 	if err := p.warnAboutDisruptions(ctx); err != nil {
 		return err
 	}
+	return api.Invalid(p.plan.Diagnostics)
+}
+
+// checkSizeBefore returns an error if the plan is too large to add the VPCs of a group.
+func (p *planner) checkSizeBefore(g *commitGroup) error {
+	limit := p.request.MaxSize
+	if limit == UnlimitedSize || p.size <= limit || countVPCs(g.scopes) == 0 {
+		return nil
+	}
+
+	p.report(diag.Diagnostic{
+		Severity: diag.LevelError, Code: diag.CodeLimit, Fatal: true,
+		Problem: fmt.Sprintf("the request changes more than %d resources and rows in several VPCs", limit),
+		Fix:     "apply the VPCs separately",
+	})
 	return api.Invalid(p.plan.Diagnostics)
 }
 

@@ -23,6 +23,7 @@ func (g *commitGroup) buildTransactions(ctx context.Context, writer *store.Write
 	var rows txn.Transaction
 	for _, sp := range g.scopes {
 		rows = diffAll(sp.affected)
+		g.planner.size += len(sp.result.Changes) + rows.Size()
 		if err := sp.runChecks(ctx, rows); err != nil {
 			return err
 		}

@@ -128,11 +128,23 @@ func (a *app) newLogger() *slog.Logger {
 // newServiceLogger returns the logger for the server and the agent. They run unattended, so it logs
 // at info level by default.
 func (a *app) newServiceLogger(format string) *slog.Logger {
-	options := &slog.HandlerOptions{Level: slog.LevelInfo - slog.Level(logLevelStep*min(a.flags.verbose, 1))}
+	options := &slog.HandlerOptions{
+		Level:       slog.LevelInfo - slog.Level(logLevelStep*min(a.flags.verbose, 1)),
+		ReplaceAttr: timeInUTC,
+	}
 	if format == outputJSON {
 		return slog.New(slog.NewJSONHandler(a.printer.Err, options))
 	}
 	return slog.New(slog.NewTextHandler(a.printer.Err, options))
+}
+
+// timeInUTC converts a time of a log line to UTC, so that the lines of several servers sort by time,
+// whatever their time zones are.
+func timeInUTC(_ []string, attr slog.Attr) slog.Attr {
+	if attr.Value.Kind() == slog.KindTime {
+		return slog.Time(attr.Key, attr.Value.Time().UTC())
+	}
+	return attr
 }
 
 // warnUnknownKind reports that the resources of a kind are skipped, at most once per invocation.

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -47,4 +49,16 @@ func TestErrorsMapToExitCodes(t *testing.T) {
 		}
 	}
 	require.Equal(t, exitInvalid, exitCodeFor(&api.InvalidError{}))
+}
+
+// The guide for abuse reports sorts the lines of several servers as text.
+func TestServiceLogsTimesInUTC(t *testing.T) {
+	inTokyo := time.Date(2027, time.January, 9, 0, 30, 0, 0, time.FixedZone("JST", 9*60*60))
+	for _, format := range []string{"text", outputJSON} {
+		var stderr bytes.Buffer
+		log := newTestApp(io.Discard, &stderr).newServiceLogger(format)
+
+		require.NoError(t, log.Handler().Handle(t.Context(), slog.NewRecord(inTokyo, slog.LevelInfo, "address change", 0)))
+		require.Regexp(t, `2027-01-08T15:30:00(\.000)?Z`, stderr.String(), format)
+	}
 }

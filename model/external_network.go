@@ -54,7 +54,7 @@ type ExternalNetworkSpec struct {
 	RoutablePrefixes       []netip.Prefix `json:"routablePrefixes,omitempty" doc:"Address space in which tiers may be routed to the network without NAT. Default: none."`
 	BlockedPrefixes        []netip.Prefix `json:"blockedPrefixes,omitzero" absent:"that no destination is blocked, and is an error on a routed network" minItems:"0" doc:"Destinations that no guest can reach through the network, whatever its ACLs allow, such as the tunnel and management networks. A routed network must have this field, and only a routed network may set it to []. Default: none."`
 	DistributedFloatingIPs bool           `json:"distributedFloatingIPs,omitempty" doc:"Whether floating IPs may be distributed. Set it only if every hypervisor is connected to the network. Default: false."`
-	VPCs                   []string       `json:"vpcs,omitzero" absent:"all VPCs, unless the network has private addresses" doc:"Glob patterns for the names of the VPCs that may use the network. If the field is omitted and cidrs has private addresses, only an admin of all VPCs sees the network and can connect a VPC to it. Default: all VPCs."`
+	VPCs                   []string       `json:"vpcs,omitzero" absent:"all VPCs, unless the network has private addresses" doc:"Glob patterns for the names of the VPCs that may use the network. Default: all VPCs; but if cidrs has private addresses, only an admin of all VPCs sees the network and can connect a VPC to it."`
 }
 
 // Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.

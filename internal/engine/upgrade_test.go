@@ -83,23 +83,29 @@ func TestFirstWriteUpgradesTheWholeVPC(t *testing.T) {
 	}
 }
 
-// One transaction for all VPCs of a network could be large enough to cause leader elections.
-func TestNetworkUpgradesEachVPCSeparately(t *testing.T) {
+// If the network committed first, the retry of an interrupted change would find nothing to do.
+func TestNetworkChangesWithItsOutdatedVPCs(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+shopGateway+labVPC+gateway("lab/g"))
 	f.makeOutdated("lab", "shop")
 
-	// The network commits. A conflict then makes the engine plan again, although no record is left to change.
-	pass := func(commit func() error) error { return commit() }
-	f.intercept(pass, f.preempt(applying(tier("lab/t", "10.0.3.0/24"))))
 	result := f.apply(publicNetwork(10, 13, "gatewayAddresses: [203.0.113.254]"))
 
 	require.Empty(t, f.listDriftedVPCs())
-	var scopes []string
-	for _, part := range result.VPCs {
-		scopes = append(scopes, part.VPC)
+	require.Len(t, result.VPCs, 1)
+	for _, change := range result.VPCs[0].Changes {
+		require.Zero(t, change.Transaction, change.ID())
 	}
-	require.Equal(t, []string{model.SharedScope, "shop"}, scopes)
+}
+
+func TestUnchangedDocumentsUpgradeWithoutPermission(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop)
+	f.makeOutdated("shop")
+
+	authorizer := runtimeOnly{f.asTenant("shop").Authorizer}
+	require.NoError(t, applying(shop)(f.with(engine.Options{Authorizer: authorizer})))
+	require.Empty(t, f.listDriftedVPCs())
 }
 
 func TestUnreadableRecordPreventsAPartialUpgrade(t *testing.T) {

@@ -50,10 +50,9 @@ func (sp *scopePlanner) describeChanges() error {
 		// validateDesired has authorized the changed records. It could not know that a seemingly new
 		// resource already exists, or that the rows of an unchanged one need a write. An upgrade needs no
 		// permission, or a caller that may only attach guests could do nothing in an outdated VPC.
-		isOnlyUpgraded := sp.isUpgrade && sp.planner.mutations[c.id] == nil
 		if sp.hadUnreadableRecord(c) {
 			sp.planner.authorizeChange(c, model.Placeholder(c.id))
-		} else if !c.modified && sp.isRequested() && !isOnlyUpgraded {
+		} else if !c.modified && sp.isRequested() && !sp.isUpgrade {
 			sp.planner.authorizeChange(c, c.before)
 		}
 

@@ -287,7 +287,7 @@ func (p *planner) addAffected() {
 func (sp *scopePlanner) includeDependent(r *model.Resource) {
 	owner := cmp.Or(sp.planner.scopes[r.Scope()], sp)
 	owner.includeResource(r.ID())
-	if !owner.isRequested() { // a retry would not know that these rows are outdated
+	if !owner.isRequested() || owner.isUpgrade { // the request may not name that VPC, so a retry would not compare these rows
 		sp.joinGroups(owner)
 	}
 

@@ -22,7 +22,7 @@ import (
 // OutdatedError is an ErrNeedFull for a plan that would mix rows of two versions.
 type OutdatedError struct {
 	// Scopes lists the outdated VPCs whose rows follow a Shared resource, such as those on an external network.
-	// Add them to Request.Scopes, so that each is upgraded in a transaction of its own.
+	// Add them to Request.Scopes, so that they are upgraded in the transaction of that resource.
 	Scopes []string
 }
 

@@ -14,20 +14,21 @@ import (
 // listFormerBackends returns the next State.FormerBackends of a load balancer. Only a write that
 // removes a backend or a listener changes the list, so that an unchanged spec writes nothing.
 func listFormerBackends(r *Resource, before, after View) []netip.Addr {
-	old := ServiceOf(before, before.Get(r.ID()))
+	old := ServiceOf(before, findPredecessor(r, before, after))
 	current := ServiceOf(after, r)
 	if old == nil || current == nil || old.Address != current.Address {
 		return nil // no connection outlives the address
 	}
 
+	remembered := old.Resource.State.FormerBackends
 	removed := listRemovedBackends(old, current)
 	if len(removed) == 0 {
-		return r.State.FormerBackends
+		return remembered
 	}
 
 	var former []netip.Addr
 	tiers := List(after, r.Scope(), KindTier)
-	for _, addr := range slices.Concat(removed, r.State.FormerBackends) {
+	for _, addr := range slices.Concat(removed, remembered) {
 		hasGuest := slices.ContainsFunc(tiers, func(tier *Resource) bool {
 			return isValid(tier, "spec.cidrs") && iputil.ContainsAddr(tier.Spec.(*TierSpec).CIDRs, addr) &&
 				len(after.Holders(addressClaim(tier.ID(), addr))) > 0
@@ -37,6 +38,25 @@ func listFormerBackends(r *Resource, before, after View) []netip.Addr {
 		}
 	}
 	return former
+}
+
+// findPredecessor returns the stored version of a load balancer, or nil. That version can have another name.
+func findPredecessor(r *Resource, before, after View) *Resource {
+	if stored := before.Get(r.ID()); stored != nil || !isValid(r, "spec") {
+		return stored
+	}
+
+	spec := r.Spec.(*LoadBalancerSpec)
+	hasListener := func(old Listener) bool {
+		return slices.ContainsFunc(spec.Listeners, func(l Listener) bool { return l.Protocol == old.Protocol && l.Port == old.Port })
+	}
+	for _, stored := range List(before, r.Scope(), KindLoadBalancer) {
+		old := stored.Spec.(*LoadBalancerSpec)
+		if after.Get(stored.ID()) == nil && old.Address == spec.Address && slices.ContainsFunc(old.Listeners, hasListener) {
+			return stored
+		}
+	}
+	return nil
 }
 
 // listRemovedBackends returns the addresses that may have TCP connections on a port which a service no longer lists for them.

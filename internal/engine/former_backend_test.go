@@ -47,6 +47,20 @@ func TestLoadBalancerRemembersItsFormerBackends(t *testing.T) {
 	require.Empty(t, f.listDriftedVPCs())
 }
 
+func TestRenamedLoadBalancerKeepsItsFormerBackends(t *testing.T) {
+	t.Parallel()
+	const a, b = "10.0.1.11", "10.0.1.12"
+	guests := attachment("a", "app", "addresses: ["+a+"]") + attachment("b", "app", "addresses: ["+b+"]") + attachment("c", "app")
+	serving := func(name, backends string) string {
+		return shop + shopGateway + publicBalancer(name, address12+", backends: ["+backends+"]")
+	}
+	f := newFixture(t, serving("www", "a, b, c")+guests)
+	f.apply(serving("www", "b, c"))
+
+	f.prune(serving("web", "c") + guests)
+	require.Equal(t, []string{a, b}, f.listFormerBackends())
+}
+
 func TestFormerBackendsAreBounded(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+shopGateway+tier("pool", "10.0.4.0/22"))

@@ -9,7 +9,7 @@ import (
 func TestDenialNamesTheExceptionsForGuestsThatBothSend(t *testing.T) {
 	const denyEgress = "rules: [{direction: egress, action: deny, protocol: udp}]"
 	const usual = "connections that an earlier rule allowed, crafted TCP or ICMP packets, addresses other than the guests' own, " +
-		"guests with an egress bandwidth limit, or any packet before OVN 24.03"
+		"or any packet before OVN 24.03"
 	for _, c := range []struct {
 		name, vpc, red, blue, traffic string
 		want                          string // the exceptions, or "" for no note

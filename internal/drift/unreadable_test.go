@@ -14,16 +14,15 @@ func (f *fixture) corruptRecord(id string) {
 
 func TestRepairCorrectsDriftBesideUnreadableRecord(t *testing.T) {
 	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
-	f.NoError(f.cascade("PortForward v/dns")) // it has a NAT row, and a service is not repaired without the ACLs
 	good := f.dumpOVN()
 	f.corruptRecord("Expectation v/e")
 	f.nbctl("set Logical_Router v options:chassis=h9")
 	f.False(f.repair())
 	f.Equal(good, f.dumpOVN())
 
-	// The VPC's own rows now stay as they are, because its log meters depend on the ACLs.
+	// The VPC's own rows now stay as they are, because its log meters depend on the ACLs. So do the rows of services.
 	f.corruptRecord("ACL v/l")
-	f.nbctl("lsp-del v/w -- lr-nat-del v")
+	f.nbctl("lsp-del v/w -- lr-nat-del v dnat_and_snat -- remove Logical_Router v nat <gateway/v/g/snat/10.0.0.0/16>")
 	f.False(f.repair())
 	f.Equal(good, f.dumpOVN())
 }

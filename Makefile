@@ -123,6 +123,7 @@ build-program:
 # The full level has the soak test, which Debian 12's OVN cannot run.
 ifeq ($(shell id -u),0)
 test: OVN := $(if $(filter 1,$(FULL) $(LONG)),$(MAIN_OVN))
+docs: OVN := $(MAIN_OVN)
 endif
 
 .PHONY: test
@@ -144,7 +145,7 @@ lint: bin/golangci-lint bin/actionlint lint-console lint-ansible ## run golangci
 .PHONY: docs
 docs: setup ## regenerate the reference pages and the command output in the documentation
 	go test ./cmd/ovn-vpc/cli -run '^TestDocs' -update
-	go test ./test/docs -update
+	$(with-ovn) go test ./test/docs -update
 
 .PHONY: demo
 demo: ## run two VPCs on hypervisors in network namespaces (uses sudo unless run as root)

@@ -206,7 +206,7 @@ func (o *outcome) addDiagnostics(diagnostics diag.Diagnostics) {
 	for _, d := range diagnostics {
 		if d.Severity == diag.LevelError {
 			o.Errors = append(o.Errors, d.Problem)
-		} else {
+		} else if !strings.HasPrefix(d.Problem, "before OVN ") { // the changes expect the same on every version
 			o.Warnings = append(o.Warnings, d.Problem)
 		}
 	}

@@ -39,6 +39,10 @@ var (
 // With -update it writes their output into the page.
 func TestCommandsPrintDocumentedOutput(t *testing.T) {
 	testflag.FullOnly(t)
+	if labtest.Version(t) < "24.09" {
+		t.Skip("the pages show the output of OVN 24.09 and later, where a service has other NAT rows")
+	}
+
 	for path, page := range readPages(t, "*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md") {
 		if !consoleBlock.MatchString(page) {
 			continue
@@ -149,8 +153,6 @@ func createWorkDir(t *testing.T, page string) string {
 func normalizeOutput(output string) string {
 	// "ovn-nbctl show" prints this line for a router port from OVN 25.03 on.
 	output = regexp.MustCompile(`(?m)^ +ipv6-lla: .*\n`).ReplaceAllString(output, "")
-	// Only before OVN 24.09 does a service change the ports of SNAT.
-	output = regexp.MustCompile(`(?m)^warning: .*before OVN 24.09, .*\n0 errors, 1 warning\n`).ReplaceAllString(output, "")
 
 	output = regexp.MustCompile(`"instance": "[^"]*"`).ReplaceAllString(output, `"instance": "..."`)
 	output = regexp.MustCompile(`(?m)^(\s*version: )"?[0-9a-f]{16}"?$`).ReplaceAllString(output, "${1}5d41402abc4b2a76")

@@ -165,7 +165,6 @@
 - put: PortForward shop/ssh
   spec: {ports: [2222], attachment: web-1, targetPorts: [22]}
   traffic: "+ shop: outside -> web tcp 22 from 192.0.2.0/24 via PortForward ssh"
-  warning: restricts the SNAT ports to 32768-65535
 - put: PortForward shop/other
   spec: {ports: [2222], attachment: db-1, targetPorts: [22]}
   error: overlaps the ports

@@ -39,9 +39,7 @@ var (
 // With -update it writes their output into the page.
 func TestCommandsPrintDocumentedOutput(t *testing.T) {
 	testflag.FullOnly(t)
-	if labtest.Version(t) < "24.09" {
-		t.Skip("the pages show the output of OVN 24.09 and later, where a service has other NAT rows")
-	}
+	require.GreaterOrEqual(t, labtest.Version(t), "24.09", "the pages show what a service changes on a newer OVN: add OVN=25.03")
 
 	for path, page := range readPages(t, "*.md", "docs/*.md", "docs/*/*.md", "docs/*/*/*.md") {
 		if !consoleBlock.MatchString(page) {

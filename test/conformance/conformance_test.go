@@ -154,7 +154,9 @@ func checkRepair(f *fixture) {
 	}
 	graph, _, err := f.engine.Preview(f.ctx, nil, "")
 	require.NoError(f, err)
-	fragment, err := translate.New(f.engine.Owner, graph).Fragment(f.get())
+	translator := translate.New(f.engine.Owner, graph)
+	translator.SchemaVersion = f.engine.NB.SchemaVersion()
+	fragment, err := translator.Fragment(f.get())
 	require.NoError(f, err)
 	require.Len(f, fragment.Rows, deleted)
 }

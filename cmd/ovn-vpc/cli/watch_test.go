@@ -44,7 +44,11 @@ func TestWatchSurvivesDatabaseRestart(t *testing.T) {
 	require.NoError(t, s.Start(ctx))
 	require.NoError(t, command("delete", "attachment", "web-2").Run())
 	require.NoError(t, watch.Process.Signal(syscall.SIGCONT))
-	requireLine("attachment/shop/web-2 deleted")
+	require.True(t, lines.Scan())
+	if lines.Text() == "attachment/shop/web-2" { // the loss of its port can show first, as a change of its status
+		require.True(t, lines.Scan())
+	}
+	require.Equal(t, "attachment/shop/web-2 deleted", lines.Text())
 
 	require.NoError(t, watch.Process.Signal(syscall.SIGINT))
 	require.False(t, lines.Scan())

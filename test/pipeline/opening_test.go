@@ -10,6 +10,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
+	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
 // The copies of ingress rules stop an opening packet before the switch selects its output port.
@@ -104,4 +105,10 @@ func (env *testEnv) requireConfirmed(t *testing.T, ports *portIndex, want api.Ou
 	got, err := ovn.Compare(packet, walked)
 	require.NoError(t, err)
 	require.True(t, got.Agrees, "to %s: ovn-trace: %s %s", p.Dst, got.Verdict.Outcome, got.Skipped)
+
+	// OVN's verdict must not depend on the packet that Walk has delivered.
+	walked.Packet = match.Packet{}
+	again, err := ovn.Compare(packet, walked)
+	require.NoError(t, err)
+	require.Equal(t, got.Verdict.Outcome, again.Verdict.Outcome)
 }

@@ -49,7 +49,7 @@ func (o *OVN) Compare(p match.Packet, want Verdict) (Comparison, error) {
 	if err != nil {
 		return Comparison{}, err
 	}
-	if got, err = o.continueUnmarked(got, want); err != nil {
+	if got, err = o.continueUnmarked(p, got); err != nil {
 		return Comparison{}, err
 	}
 	if o.isUnresolvedHairpin(got, p.Dst) {
@@ -200,10 +200,10 @@ func (o *OVN) compareBackend(p match.Packet, want Verdict) (Comparison, error) {
 			continue
 		}
 
-		if got, err = o.continueUnmarked(got, want); err != nil {
+		if got, err = o.continueUnmarked(p, got); err != nil {
 			return Comparison{}, err
 		}
-		got.lastPort = o.findReceiver(got, want)
+		got.lastPort = o.findReceiver(got)
 		reachedGuest := got.lastPort != ""
 		reachedNextHop := reachedGuest && got.NextHop.IsValid() && !got.Replied
 		if got.lastPort != want.lastPort || reachedNextHop {

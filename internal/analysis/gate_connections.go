@@ -15,7 +15,7 @@ import (
 )
 
 // This gate compares a change with the connections that the agents have recorded. For plan --connections, the engine
-// calls PredictDenials and CheckGaps. For --keep-connections, it also calls CheckCoverage and CheckConnections.
+// calls PredictDenials and CheckGaps (gate_gaps.go). For --keep-connections, it also calls CheckCoverage and CheckConnections.
 
 // maxConnectionErrors limits the errors of CheckConnections and of CheckGaps.
 const maxConnectionErrors = 20
@@ -82,45 +82,6 @@ func (c Change) buildPoliciesWithGuests(ctx context.Context) (before, after *rea
 		return nil, nil, fmt.Errorf("VPC %s has been deleted", c.VPC)
 	}
 	return before, after, nil
-}
-
-// CheckGaps returns an error for the traffic that a change closes, and that the recording cannot see.
-func CheckGaps(ctx context.Context, c Change, recorded *api.ConnectionList) (found diag.Diagnostics) {
-	subject := model.Placeholder(model.VPCID(c.VPC))
-
-	ctx, cancel := c.limitWork(ctx)
-	defer cancel()
-	unrecorded, err := c.findUnrecorded(ctx, recorded)
-	if worklimit.IsExceeded(ctx) {
-		err = worklimit.ErrExceeded
-	}
-	if err != nil {
-		return diag.Diagnostics{subject.FieldError("", cannotVerifyConnections+describeSkip(err), "")}
-	}
-
-	const fix = "check that nothing uses this traffic, and apply without --keep-connections"
-	for i, u := range unrecorded {
-		if i == maxConnectionErrors {
-			problem := fmt.Sprintf("it restricts unrecorded traffic in %d more places", len(unrecorded)-i)
-			return append(found, subject.FieldError("", cannotVerifyConnections+problem, fix))
-		}
-		cause, field := findRule(c.After, c.VPC, u.By)
-		cause = cmp.Or(cause, subject)
-		found = append(found, cause.FieldError(field, cannotVerifyConnections+u.Problem, fix))
-	}
-	return found
-}
-
-func (c Change) findUnrecorded(ctx context.Context, recorded *api.ConnectionList) ([]reach.Unrecorded, error) {
-	if !reach.HasUntrackedTiers(recorded.Coverage) || !slices.ContainsFunc(c.Changed, c.changesSpec) {
-		return nil, nil
-	}
-
-	before, after, err := c.buildPoliciesWithGuests(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return reach.FindUnrecorded(ctx, before, after, recorded)
 }
 
 // CheckCoverage returns an error for each reason why the recorded connections of a VPC cannot show that

@@ -145,18 +145,18 @@ func (p *placement) listOngoingGaps() (gaps []api.Gap) {
 		}
 	}
 
-	stateless, onlyRouted := p.listUntrackedTiers()
+	stateless, onlyRouted := ListUntrackedTiers(p.graph, p.vpc)
 	add(api.GapStateless, stateless)
 	add(api.GapInTier, onlyRouted)
 	add(api.GapStopped, p.stopped)
 	return gaps
 }
 
-// listUntrackedTiers returns the tiers that track nothing, and those that track only routed traffic.
-func (p *placement) listUntrackedTiers() (stateless, onlyRouted []string) {
-	tracksInTier := model.HasServices(p.graph, p.vpc) || model.HasSecurityGroups(p.graph, p.vpc)
-	for _, tier := range model.List(p.graph, p.vpc, model.KindTier) {
-		if model.ACLOf(p.graph, tier).Stateless {
+// ListUntrackedTiers returns the tiers of a VPC that track nothing, and those that track only routed traffic.
+func ListUntrackedTiers(v model.View, vpc string) (stateless, onlyRouted []string) {
+	tracksInTier := model.HasServices(v, vpc) || model.HasSecurityGroups(v, vpc)
+	for _, tier := range model.List(v, vpc, model.KindTier) {
+		if model.ACLOf(v, tier).Stateless {
 			stateless = append(stateless, tier.Metadata.Name)
 		} else if !tracksInTier {
 			onlyRouted = append(onlyRouted, tier.Metadata.Name)

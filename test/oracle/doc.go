@@ -12,6 +12,7 @@
 //	resolver.go    the link to the VPC's resolver
 //	packet.go      the way of one packet from one sender
 //	neighbor.go    the rest of that way, if another VPC has the destination as a public address
+//	recording.go   which connections the agents record
 //	query.go       who can send from an address, and what trace, reach and verify must answer
 //
 // [Generate] returns a random [Scenario] with resources of all kinds that affect traffic. The tests

@@ -16,8 +16,8 @@ import (
 // reason, and so can hide a bug. The tests therefore count what each exemption removes, and "go test -v" shows it:
 //
 //	  412  a broken connection is listed
-//	   31  a broken connection is listed / removed: the client is removed or loses its address
-//	    4  a broken connection is listed / removed: the client is removed or loses its address / unmet
+//	   31  a broken connection is listed / removed: the server loses an address that no spec assigns to it
+//	    4  a broken connection is listed / removed: the server loses an address that no spec assigns to it / unmet
 //
 // The analysis has met 27 of those 31 demands anyway, so that exemption could be narrower.
 

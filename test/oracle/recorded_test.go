@@ -1,6 +1,7 @@
 package oracle_test
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -9,105 +10,123 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis"
+	"github.com/ovn-vpc/ovn-vpc/internal/live"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/traffic"
 	"github.com/ovn-vpc/ovn-vpc/test/oracle"
 )
 
-// A connection that works before an edit must be predicted to break if its first packet no longer arrives,
-// or if it is denied on one of several paths. No rule may be blamed if that packet takes the same way as before.
-// If the agents cannot record such a connection, the edit must be refused.
+// This file checks the promises of docs/reference/connections.md about --keep-connections. Each demand is one of them.
+const (
+	demandListed     = "a broken connection is listed"
+	demandNotBlamed  = "no rule is blamed for an unchanged connection"
+	demandRefused    = "a change that breaks an unrecorded connection is refused"
+	demandNotGuessed = "a change of the way through a next hop is refused"
+	demandAccepted   = "a harmless change is accepted"
+)
+
 func TestPredictionAgreesWithOracle(t *testing.T) {
 	seen := coverage{}
 	forEachEdit(t, 4, 40, func(e *edit) { e.checkPredictions(seen) })
-	seen.require(t, "kept", "denied by a rule", "loses its path", demandRefused)
+	seen.require(t, "denied by a rule", "loses its path", demandNotBlamed, demandRefused)
 }
 
-// The demands of checkPredictions.
-const (
-	demandListed    = "a broken connection is listed"
-	demandNotBlamed = "no rule is blamed for an unchanged connection"
-	demandRefused   = "a change that breaks an unrecorded connection is refused"
-)
+func TestHarmlessEditsKeepConnections(t *testing.T) {
+	seen := coverage{}
+	forEachVPC(t, 8, 40, func(f *fixture) { require.Empty(f.t, f.listRefusedHarmlessEdits(runGate, seen)) })
+	seen.require(t, demandAccepted)
+}
 
-func (e *edit) checkPredictions(seen coverage) {
-	// all also has the connections that no agent would record. The prediction must be right for those too.
-	all := &api.ConnectionList{}
-	recorded := &api.ConnectionList{Coverage: api.Coverage{Gaps: e.before.listGaps()}}
-	var predictions []prediction
-	for _, p := range e.packets {
-		c, works := e.before.recordConnection(p)
+func TestOracleFailsAGateThatDoesNotLook(t *testing.T) {
+	s := oracle.Generate(1)
+	f := newFixture(t, s, loadGraph(t, s), s.VPCs[0])
+
+	refuseAll := func(*edit, *api.ConnectionList) verdict { return verdict{refusals: "no"} }
+	require.NotEmpty(t, f.listRefusedHarmlessEdits(refuseAll, coverage{}))
+
+	acceptAll := func(*edit, *api.ConnectionList) verdict { return verdict{} }
+	closed := f.editResources(func(r *model.Resource) model.Spec {
+		if tier, ok := r.Spec.(*model.TierSpec); ok {
+			changed := *tier
+			changed.ACL = "default-deny"
+			return &changed
+		}
+		return r.Spec
+	})
+	closed.packets = f.drawPackets(100)
+	_, failure := closed.findBrokenPromise(acceptAll, coverage{})
+	require.Contains(t, failure, "breaks")
+}
+
+// gate judges an edit, given the recorded connections.
+type gate func(*edit, *api.ConnectionList) verdict
+
+type verdict struct {
+	denied   map[api.Connection]api.DeniedConnection
+	refusals string // the reasons that hold whether or not a connection is listed
+}
+
+func runGate(e *edit, recorded *api.ConnectionList) verdict {
+	predicted := analysis.PredictDenials(e.t.Context(), e.change, recorded)
+	require.Empty(e.t, predicted.Skipped)
+
+	v := verdict{denied: map[api.Connection]api.DeniedConnection{}}
+	for _, denied := range predicted.Denied {
+		v.denied[denied.Connection] = denied
+	}
+	for _, d := range analysis.CheckGaps(e.t.Context(), e.change, recorded).Errors() {
+		v.refusals += fmt.Sprintf("%s: %s\n", d.Resource, d.Problem)
+	}
+	return v
+}
+
+// call is a packet that opens a connection, with its only path.
+type call struct {
+	packet     oracle.Packet
+	path       oracle.Path
+	connection api.Connection
+}
+
+// record returns the calls that work among some packets, and the agents' report about them.
+func (f *fixture) record(packets []oracle.Packet) (calls []call, recorded *api.ConnectionList) {
+	stateless, onlyRouted := live.ListUntrackedTiers(f.graph, f.actual.Name)
+	recorded = &api.ConnectionList{}
+	recorded.Coverage.Gaps = []api.Gap{{Reason: api.GapStateless, Names: stateless}, {Reason: api.GapInTier, Names: onlyRouted}}
+
+	for _, p := range packets {
+		path, works := f.findWorkingPath(p)
 		if !works {
 			continue
 		}
-		all.Items = append(all.Items, c)
-		predictions = append(predictions, prediction{edit: e, packet: p, connection: c})
-		if e.before.isTracked(e.before.actual.Ask(p).Regular[0]) {
-			recorded.Items = append(recorded.Items, c)
+		connection, isClear := describeConnection(f.actual.Name, p, path)
+		if !isClear {
+			continue
+		}
+
+		calls = append(calls, call{packet: p, path: path, connection: connection})
+		if f.actual.Records(path) {
+			recorded.Items = append(recorded.Items, connection)
 		}
 	}
-
-	predicted := analysis.PredictDenials(e.t.Context(), e.change, all)
-	require.Empty(e.t, predicted.Skipped)
-	denials := map[api.Connection]api.DeniedConnection{}
-	for _, denied := range predicted.Denied {
-		denials[denied.Connection] = denied
-	}
-	isRefused := analysis.CheckGaps(e.t.Context(), e.change, recorded).HasErrors()
-
-	for _, p := range predictions {
-		p.denial, p.isListed = denials[p.connection]
-		p.isRefused = isRefused
-		p.check(seen)
-	}
+	return calls, recorded
 }
 
-// listGaps returns the tiers that track no connections, and those that track only routed ones.
-func (f *fixture) listGaps() []api.Gap {
-	stateless := api.Gap{Reason: api.GapStateless}
-	inTier := api.Gap{Reason: api.GapInTier}
-	for _, tier := range f.actual.Tiers {
-		if tier.ACL.Stateless {
-			stateless.Names = append(stateless.Names, tier.Name)
-		} else if !f.tracksInTiers() {
-			inTier.Names = append(inTier.Names, tier.Name)
-		}
-	}
-	return []api.Gap{stateless, inTier}
-}
-
-func (f *fixture) tracksInTiers() bool {
-	return model.HasServices(f.graph, f.actual.Name) || model.HasSecurityGroups(f.graph, f.actual.Name)
-}
-
-// isTracked reports whether a port of the VPC tracks the packets on a path, so that an agent can record them.
-func (f *fixture) isTracked(path oracle.Path) bool {
-	tracks := func(g *oracle.Guest) bool { return g != nil && g.Tier.VPC == f.actual && !g.Tier.ACL.Stateless }
-	switch {
-	case !path.Routed && !f.tracksInTiers():
-		return false
-	case tracks(path.Sender) || tracks(path.Receiver):
-		return true
-	}
-	return isDiverted(path) && path.Arrives() && slices.ContainsFunc(path.Forward(), f.isTracked)
-}
-
-// recordConnection returns the connection that the agents report for a packet with exactly one way, if that is open.
-func (f *fixture) recordConnection(p oracle.Packet) (api.Connection, bool) {
+// findWorkingPath returns the path of a packet that can open a connection, if it has exactly one, and that is open.
+func (f *fixture) findWorkingPath(p oracle.Packet) (path oracle.Path, works bool) {
 	answer := f.actual.Ask(p)
 	_, hasReply := p.Reply()
-	if len(answer.Regular) != 1 || !answer.SatisfiesAllow().Certainly || p.Header.Fragment || !hasReply {
-		return api.Connection{}, false
+	if len(answer.Regular) != 1 || !answer.SatisfiesAllow().Certainly || !hasReply {
+		return oracle.Path{}, false
 	}
-	path := answer.Regular[0]
-	if path.ToResolver || !path.LeavesSender() || !p.Src.IsGlobalUnicast() || !p.Dst.IsGlobalUnicast() {
-		return api.Connection{}, false
-	}
-	if needsHandshake(p) && f.isFromPeerWithoutReturnRoute(path, p) {
-		return api.Connection{}, false
-	}
-	return describeConnection(f.actual.Name, p, path)
+
+	path = answer.Regular[0]
+	isListable := !path.ToResolver && path.LeavesSender() && p.Src.IsGlobalUnicast() && p.Dst.IsGlobalUnicast()
+
+	// A more specific route can take the replies away from a peer, on either side of the peering.
+	needsHandshake := p.Header.Protocol == traffic.TCP || p.Header.Protocol == traffic.SCTP
+	losesReplies := path.Peer != nil && !path.Peer.RoutesToPeer(p.Src)
+	return path, isListable && (!needsHandshake || !losesReplies)
 }
 
 // describeConnection returns the connection that a VPC has for a packet on one path. It returns false if that is ambiguous.
@@ -147,272 +166,145 @@ func describeConnection(vpc string, p oracle.Packet, path oracle.Path) (api.Conn
 	return c, true
 }
 
-// isFromPeerWithoutReturnRoute reports whether a path starts in a peer, although a more specific route
-// leads the packet's source elsewhere. That peer gets no replies.
-func (f *fixture) isFromPeerWithoutReturnRoute(path oracle.Path, p oracle.Packet) bool {
-	return f.isFromPeer(path) && !f.actual.RoutesToPeer(p.Src)
-}
-
-// deniesRoutedReplies reports whether a next hop forwards a call into its own tier, whose stateless ACL denies the
-// replies. Unlike the requests, those pass the router.
-func (f *fixture) deniesRoutedReplies(path oracle.Path, p oracle.Packet) bool {
-	tier := path.Sender.Tier
-	reply, _ := p.Reply()
-	return !path.Routed && f.actual.FindTier(p.Src) != tier && !oracle.AllowsReply(tier, tier, reply)
-}
-
-func (f *fixture) isFromPeer(path oracle.Path) bool {
-	return path.Sender != nil && path.Sender.Tier.VPC != f.actual
-}
-
-func needsHandshake(p oracle.Packet) bool {
-	return p.Header.Protocol == traffic.TCP || p.Header.Protocol == traffic.SCTP
-}
-
-// prediction is what the analysis says about a connection that works before an edit.
-type prediction struct {
-	*edit
-	packet     oracle.Packet
-	connection api.Connection
-
-	denial    api.DeniedConnection
-	isListed  bool
-	isRefused bool // the edit is refused because of a gap in the recording
-}
-
-func (p prediction) check(seen coverage) {
-	before := p.before.actual.Ask(p.packet)
-	was := before.Regular[0]
-	after := p.askAfter(was)
-	blamesRule := len(p.denial.By) > 0 && !strings.Contains(p.denial.Reason, "(the replies)")
-
-	isNewlyDenied := slices.ContainsFunc(after.Regular, isDenied) && !isDenied(was)
-	if endsAtNextHop(was) {
-		isNewlyDenied = slices.ContainsFunc(after.Regular, isFiltered)
+func (e *edit) checkPredictions(seen coverage) {
+	if p, failure := e.findBrokenPromise(runGate, seen); failure != "" {
+		e.failf(p, "%s", failure)
 	}
-	isLost := len(after.Regular) > 0 && !slices.ContainsFunc(after.Regular, oracle.Path.Arrives)
-	takesSameWay := len(after.Regular) == 1 && after.Regular[0].String() == was.String()
-	isUnchanged := takesSameWay && after.SatisfiesAllow().Certainly && !isDenied(after.Regular[0])
+}
+
+// findBrokenPromise returns the first packet for which a gate fails a demand, and how. The text is empty if there is none.
+func (e *edit) findBrokenPromise(judge gate, seen coverage) (oracle.Packet, string) {
+	calls, recorded := e.before.record(e.packets)
+	v := judge(e, recorded)
+	for _, c := range calls {
+		if failure := e.checkCall(c, v, seen); failure != "" {
+			return c.packet, fmt.Sprintf("%s (%s) %s", c.connection, c.path, failure)
+		}
+	}
+	return oracle.Packet{}, ""
+}
+
+func (e *edit) checkCall(c call, v verdict, seen coverage) (failure string) {
+	denial, isListed := v.denied[c.connection]
+	isRefused := v.refusals != ""
+	isRecorded := e.before.actual.Records(c.path)
+
+	paths, hasClient := e.repeatCall(c)
+	isBroken := slices.ContainsFunc(paths, isFiltered) || !slices.ContainsFunc(paths, oracle.Path.Arrives)
+	losesForeignAddress := exempt("the server loses an address that no spec assigns to it", e.losesForeignAddress(c, paths))
 
 	switch {
-	case isNewlyDenied || isLost:
-		exemptions := p.exemptChangedEnds(was, after)
-		if !isLost {
-			exemptions = append(exemptions, p.exemptDeniedPaths(was, after.Regular)...)
+	case !hasClient: // nobody misses the connection
+	case isDiverted(c.path) || slices.ContainsFunc(paths, isDiverted):
+		if (isBroken || changesWayThroughNextHop(c.path, paths)) && seen.violates(demandNotGuessed, isListed || isRefused) {
+			return fmt.Sprintf("breaks or depends on a next hop, but the edit is accepted: %s", paths)
 		}
-		p.checkBroken(was, after, exemptions, seen)
-	case isUnchanged && p.deniesPossibleClient(was):
-		if seen.violates(demandListed, p.isListed, p.exemptChangedEnds(was, after)...) {
-			p.failf(p.packet, "%s may come from another client and then breaks, but that is not predicted", p.connection)
+	case isBroken && e.losesServerInPeer(c, paths):
+		if seen.violates(demandListed, isListed || e.isPredictedInPeer(c.packet, c.path), losesForeignAddress) {
+			return fmt.Sprintf("breaks, but is listed in neither VPC: %s", paths)
 		}
-	case isUnchanged:
-		mayUseNAT := was.Translated || len(before.Translated) > 0
-		isOutsideClient := p.connection.Client.Attachment == ""
-		exemptions := append(p.exemptChangedEnds(was, after),
-			exempt("an outside client may use another way through NAT", isOutsideClient && mayUseNAT),
-			exempt("an outside client may use NAT before a tier route", isOutsideClient && p.before.isDivertedAfterNAT(p.packet)))
-		if seen.violates(demandNotBlamed, !blamesRule, exemptions...) {
-			p.failf(p.packet, "%s still works, but is predicted to be denied by %s", p.connection, p.denial.Reason)
+	case isBroken && !isRecorded:
+		if seen.violates(demandRefused, isRefused, losesForeignAddress) {
+			return fmt.Sprintf("is not recorded and breaks, but the edit is accepted: %s", paths)
+		}
+	case isBroken:
+		if seen.violates(demandListed, isListed, losesForeignAddress) {
+			return fmt.Sprintf("breaks, but is not listed: %s", paths)
+		}
+		seen["denied by a rule"] += min(len(denial.By), 1)
+		seen["loses its path"] += 1 - min(len(denial.By), 1)
+	case isRecorded && e.isUnchanged(c):
+		blamesRule := len(denial.By) > 0 && !strings.Contains(denial.Reason, "(the replies)")
+		if seen.violates(demandNotBlamed, !blamesRule, exempt("the record can stand for another call", e.isAmbiguous(c))) {
+			return "still works, but is predicted to be denied by " + denial.Reason
 		}
 	}
-
-	switch {
-	case !p.isListed:
-		seen["kept"]++
-	case blamesRule:
-		seen["denied by a rule"]++
-	default:
-		seen["loses its path"]++
-	}
+	return ""
 }
 
-// askAfter returns the answer after the edit. If the edit gives the source to another host, the client loses only
-// its replies. So a client that never got any is judged by its own paths, as long as its former one is among them.
-func (p prediction) askAfter(was oracle.Path) oracle.Answer {
-	after := p.after.actual.Ask(p.packet)
-	client := was.Sender
+// repeatCall returns the paths on which the client's next packet can travel after the edit.
+// hasClient is false if the edit removes or disables the client, or takes its address.
+func (e *edit) repeatCall(c call) (paths []oracle.Path, hasClient bool) {
+	if gateway := e.after.actual.FindGateway(c.packet.Src); gateway != nil && gateway.IsBroadcast(c.packet.Src) {
+		return nil, false // no host can have the address any longer
+	}
+
+	answer := e.after.actual.Ask(c.packet)
+	client := c.path.Sender
 	if client == nil {
-		return after
+		return slices.DeleteFunc(answer.Regular, func(path oracle.Path) bool { return path.Entry == nil }), true
 	}
-	hadNoReplies := len(client.Tier.VPC.ListReceivers(p.packet.Src)) == 0 || p.before.isFromPeerWithoutReturnRoute(was, p.packet) ||
-		p.before.deniesRoutedReplies(was, p.packet)
 
-	own := slices.DeleteFunc(slices.Concat(after.Regular, after.Forged), func(path oracle.Path) bool {
-		return path.Sender == nil || path.Sender.Name != client.Name || path.Sender.Tier.VPC.Name != client.Tier.VPC.Name
+	vpc := e.after.network[client.Tier.VPC.Name]
+	guest := vpc.Guest(client.Name)
+	if guest == nil || !guest.Enabled || !guest.MayUse(c.packet.Src) {
+		return nil, false
+	}
+
+	// The guest itself sends again, unless the address leads to other guests now, such as the new next hops of its route.
+	senders := []*oracle.Guest{guest}
+	if c.path.Routed && len(client.Tier.VPC.ListReceivers(c.packet.Src)) > 0 {
+		senders = slices.DeleteFunc(slices.Clone(vpc.ListReceivers(c.packet.Src)), func(g *oracle.Guest) bool { return !g.Enabled })
+	}
+	paths = slices.DeleteFunc(slices.Concat(answer.Regular, answer.Forged), func(path oracle.Path) bool {
+		return !slices.Contains(senders, path.Sender)
 	})
-	if hadNoReplies && slices.ContainsFunc(own, func(path oracle.Path) bool { return path.String() == was.String() }) {
-		after.Regular = own
-	}
-	return after
+	return paths, len(senders) > 0
 }
 
-// deniesPossibleClient reports whether the edit denies the same call from another client. The record shows only an
-// address, which may stand for its new owner, or for a guest of a peer that gets no replies.
-func (p prediction) deniesPossibleClient(was oracle.Path) bool {
-	// A disabled owner of the address counts only if no running one takes its place.
-	paths := p.after.actual.Ask(p.packet).Regular
-	if slices.ContainsFunc(paths, oracle.Path.Arrives) {
-		paths = slices.DeleteFunc(paths, needsDisabledHolder)
-	}
-
-	// A peer that had the address is still the client.
-	if !p.before.isFromPeer(was) && slices.ContainsFunc(paths, isDenied) {
-		return true
-	}
-
-	// A VPC does not know which of a peer's addresses are in use.
-	listPeerPaths := func(f *fixture) []oracle.Path {
-		return slices.DeleteFunc(f.assumed.Ask(p.packet).Regular, func(path oracle.Path) bool {
-			return path.Sender == nil || path.Sender.Tier.VPC == f.assumed
-		})
-	}
-	isOneWay := !needsHandshake(p.packet) && !p.before.actual.RoutesToPeer(p.packet.Src)
-	// A packet that the peer's own rules stop counts as lost.
-	isStopped := func(path oracle.Path) bool { return isDenied(path) || path.Outcome == oracle.Lost }
-	return isOneWay && slices.ContainsFunc(listPeerPaths(p.before), oracle.Path.Arrives) &&
-		slices.ContainsFunc(listPeerPaths(p.after), isStopped)
-}
-
-// checkBroken makes the demands for a connection that no longer works on all of its paths.
-func (p prediction) checkBroken(was oracle.Path, after oracle.Answer, exemptions []exemption, seen coverage) {
-	// Only the VPC of a server knows its attachment, so a plan reports the loss of that attachment there.
-	losesServerInPeer := was.Peer != nil && was.Peer != p.before.actual && after.Regular[0].Outcome == api.OutcomeNoHost
-	if losesServerInPeer {
-		cannotConnect := needsHandshake(p.packet) && !was.Peer.RoutesToPeer(p.packet.Src)
-		exemptions = append(exemptions, exempt("no handshake is possible, because the peer routes the replies elsewhere", cannotConnect))
-		p.isListed = p.isListed || p.isPredictedInPeer(p.packet, was)
-	}
-
-	if seen.violates(demandListed, p.isListed, exemptions...) {
-		p.failf(p.packet, "%s breaks, but that is not predicted: %s, then %s", p.connection, was, after.Regular)
-	}
-
-	// What a peer changes is checked against the recording of that peer.
-	if p.before.isTracked(was) || losesServerInPeer {
-		return
-	}
-
-	// A VPC gets only public addresses that no other host has, so nobody has been using them.
-	becomesFrontend := func(a netip.Addr) bool { return !p.before.actual.IsFrontend(a) && p.after.actual.IsFrontend(a) }
-	// The request stays in the tier, but the replies pass the router, which a stateful tier does not accept.
-	// Such a call has no replies to lose, so it matters only if the request no longer arrives.
-	stillArrives := slices.ContainsFunc(after.Forged, func(path oracle.Path) bool { return path.String() == was.String() })
-	isAsymmetric := !was.Routed && !was.Sender.Tier.ACL.Stateless && p.before.actual.FindTier(p.packet.Src) != was.Sender.Tier
-	exemptions = append(exemptions,
-		exempt("a free address becomes a frontend", becomesFrontend(p.packet.Src) || becomesFrontend(p.packet.Dst)),
-		exempt("a next hop forwards a call into its own stateful tier", isAsymmetric && stillArrives))
-	if seen.violates(demandRefused, p.isRefused, exemptions...) {
-		p.failf(p.packet, "%s is not recorded and breaks, but the edit is accepted: %s, then %s", p.connection, was, after.Regular)
-	}
-}
-
-// exemptChangedEnds returns the exemptions for a connection whose client or server is no longer the same.
-func (p prediction) exemptChangedEnds(was oracle.Path, after oracle.Answer) []exemption {
-	src := p.packet.Src
-	name := p.connection.Client.Attachment
-	client := p.after.actual.Guest(name)
-	losesClient := name != "" && (client == nil || !client.Enabled || !client.MayUse(src))
-
-	// A new private network can make a client's address its broadcast address. No real host has that address then.
-	gateway := p.after.actual.FindGateway(src)
-	becomesBroadcast := gateway != nil && gateway.IsBroadcast(src)
-
-	// The specs do not say that a guest answers for an address that it may merely send from. So a plan
-	// does not notice if that address now leads nowhere, or to another attachment that is disabled.
-	usesForeignAddress := was.Receiver != nil && !was.NextHop.IsValid() && !slices.Contains(was.Receiver.Addresses, was.Packet.Dst)
-	isOtherReceiver := func(g *oracle.Guest) bool { return g == nil || !g.Enabled && g.Name != was.Receiver.Name }
-	losesForeignAddress := usesForeignAddress && len(after.Regular) == 1 && isOtherReceiver(after.Regular[0].Receiver)
-
-	return []exemption{
-		exempt("the client is removed or loses its address", losesClient),
-		exempt("the client's address becomes a broadcast address", becomesBroadcast),
-		exempt("the server loses an address that is not its own", losesForeignAddress),
-	}
-}
-
-// exemptDeniedPaths returns the exemptions for a connection that still arrives on some path. Each excuses single paths.
-// It applies only if no denied path is left without an excuse.
-func (p prediction) exemptDeniedPaths(was oracle.Path, paths []oracle.Path) (exemptions []exemption) {
-	denied := slices.DeleteFunc(slices.Clone(paths), func(path oracle.Path) bool { return !isDenied(path) })
-	excuse := func(reason string, isExcused func(oracle.Path) bool) {
-		denied = slices.DeleteFunc(denied, isExcused)
-		exemptions = append(exemptions, exempt(reason, len(denied) == 0))
-	}
-
-	excuse("the denied path needs a disabled holder of a virtual IP", needsDisabledHolder)
-
-	// A guest of a peer does not continue the connection of a host behind a route, even if it has the same address.
-	excuse("the denied path is that of another client, in a peer", func(path oracle.Path) bool {
-		return !p.before.isFromPeer(was) && p.after.isFromPeerWithoutReturnRoute(path, p.packet)
-	})
-
-	excuse("the call lacks NAT behind its next hop before and after", func(path oracle.Path) bool { return stillLacksNAT(was, path) })
-	return exemptions
-}
-
-// needsDisabledHolder reports whether a disabled attachment sends on a path, or receives for an address that is not its own.
-// No packet takes such a path, because a disabled attachment never holds a virtual IP.
-func needsDisabledHolder(path oracle.Path) bool {
-	if path.Sender != nil && !path.Sender.Enabled {
-		return true
-	}
-
-	receiver := path.Receiver
-	if receiver == nil || receiver.Enabled || path.NextHop.IsValid() {
-		return false
-	}
-	return !slices.Contains(receiver.Addresses, path.Packet.Dst)
-}
-
-// stillLacksNAT reports whether the only fault of a path is one that the call had before: the same next hop would
-// pass it on to a floating IP with its private source. The call can have worked only if that next hop translated or
-// answered it. So a plan lists nothing if the router now drops such packets on the way to a second next hop.
-func stillLacksNAT(was, path oracle.Path) bool {
-	if was.Diversion != oracle.DivertedOutbound || path.String() != was.String() {
-		return false
-	}
-
-	hadNAT := func(next oracle.Path) bool { return !next.BypassesNAT }
-	hasOtherFault := func(next oracle.Path) bool { return isDenied(next) && !isDroppedForMissingNAT(next) }
-	return !slices.ContainsFunc(was.Forward(), hadNAT) && !slices.ContainsFunc(path.Forward(), hasOtherFault)
-}
-
-// isDroppedForMissingNAT reports whether a tier route would take a packet to its next hop, if it had a public source.
-func isDroppedForMissingNAT(path oracle.Path) bool {
-	if !path.BypassesNAT || path.Diversion != oracle.DivertedInbound || path.Receiver != nil {
-		return false
-	}
-	return path.Sender.Tier.VPC.FindTier(path.Packet.Dst).HasNextHop(path.Packet.Dst)
-}
-
-// isDivertedAfterNAT reports whether destination NAT turns another packet into p, and a tier route then takes it.
-// Answer.Translated omits such a path, because it ends at the next hop.
-func (f *fixture) isDivertedAfterNAT(p oracle.Packet) bool {
-	isDivertedForDestination := func(path oracle.Path) bool { return path.Packet.Dst == p.Dst && isDiverted(path) }
-	return slices.ContainsFunc(f.actual.ListPublicForms(p), func(public oracle.Packet) bool {
-		return slices.ContainsFunc(f.actual.Ask(public).Regular, isDivertedForDestination)
-	})
-}
-
-// isDenied reports whether a packet is dropped or rejected on a path, or after the next hop of a tier route has sent it on.
-func isDenied(path oracle.Path) bool {
-	if path.Diversion != oracle.NotDiverted && path.Arrives() {
-		return slices.ContainsFunc(path.Forward(), isDenied)
-	}
-	return isFiltered(path)
-}
-
+// isFiltered reports whether a packet is dropped or rejected on a path that it can take.
+// It takes none to a disabled holder of a virtual IP.
 func isFiltered(path oracle.Path) bool {
-	return path.Outcome == api.OutcomeDropped || path.Outcome == api.OutcomeRejected
+	isStopped := path.Outcome == api.OutcomeDropped || path.Outcome == api.OutcomeRejected
+	isForIdleHolder := path.Receiver != nil && !path.Receiver.Enabled
+	return isStopped && !isForIdleHolder
 }
 
-// endsAtNextHop reports whether a tier route takes a packet for which no host exists. Only the next hop can have answered it.
-func endsAtNextHop(path oracle.Path) bool {
-	if !isDiverted(path) || !path.Arrives() || len(path.Forward()) == 0 {
+// changesWayThroughNextHop reports whether a call gains, loses or changes the next hop of a tier route,
+// or whether the packets that the next hop may send on no longer arrive.
+func changesWayThroughNextHop(was oracle.Path, paths []oracle.Path) bool {
+	arrivesOnward := func(path oracle.Path) bool {
+		return isDiverted(path) && path.Arrives() && oracle.Answer{Regular: path.Forward()}.SatisfiesAllow().Certainly
+	}
+	return slices.ContainsFunc(paths, func(path oracle.Path) bool {
+		hasOtherNextHop := path.Diversion != was.Diversion || path.NextHop != was.NextHop
+		return hasOtherNextHop || arrivesOnward(was) && path.Arrives() && slices.ContainsFunc(path.Forward(), isFiltered)
+	})
+}
+
+// losesServerInPeer reports whether the address of a server in a peer is left without a guest. Only that peer can know.
+func (e *edit) losesServerInPeer(c call, paths []oracle.Path) bool {
+	isToPeer := c.path.Peer != nil && c.path.Peer != e.before.actual
+	return isToPeer && slices.ContainsFunc(paths, func(path oracle.Path) bool { return path.Outcome == api.OutcomeNoHost })
+}
+
+// losesForeignAddress reports whether the server has answered for an address that it may merely use, and no longer gets its packets.
+func (e *edit) losesForeignAddress(c call, paths []oracle.Path) bool {
+	server := c.path.Receiver
+	if server == nil || c.path.NextHop.IsValid() || slices.Contains(server.ListAddresses(), c.path.Packet.Dst) {
 		return false
 	}
-	mayHaveHost := func(next oracle.Path) bool { return next.Outcome != api.OutcomeNoHost && !endsAtNextHop(next) }
-	return !slices.ContainsFunc(path.Forward(), mayHaveHost)
+	return !slices.ContainsFunc(paths, func(path oracle.Path) bool { return path.Receiver != nil && path.Receiver.Name == server.Name })
+}
+
+func (e *edit) isUnchanged(c call) bool {
+	path, works := e.after.findWorkingPath(c.packet)
+	return works && path.String() == c.path.String()
+}
+
+// isAmbiguous reports whether the record of a call can also stand for another one, which a plan then checks too.
+func (e *edit) isAmbiguous(c call) bool {
+	// The record does not show which public address or port an outside client has called.
+	mayUseNAT := c.path.Translated || len(e.before.actual.ListPublicForms(c.packet)) > 0
+	if c.connection.Client.Attachment == "" && mayUseNAT {
+		return true
+	}
+
+	// Nor does it show whether a packet came from a peer, or from behind a route that covers the peer's address.
+	return slices.ContainsFunc([]*oracle.VPC{e.before.actual, e.after.actual}, func(v *oracle.VPC) bool {
+		isOffered := slices.ContainsFunc(v.Peers, func(peer *oracle.VPC) bool { return peer.Offers(v, c.packet.Src) })
+		return isOffered && !v.RoutesToPeer(c.packet.Src)
+	})
 }
 
 // isPredictedInPeer reports whether the prediction for the peer on a path has the connection, as that VPC records it.

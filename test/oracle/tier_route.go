@@ -22,12 +22,6 @@ func (t *Tier) findRoute(a netip.Addr) *route {
 	return find(t.routes, func(r *route) bool { return r.destination.Contains(a) })
 }
 
-// HasNextHop reports whether a Route lists the tier for the family of an address, and is no blackhole.
-func (t *Tier) HasNextHop(a netip.Addr) bool {
-	r := t.findRoute(a)
-	return r != nil && len(r.nextHops) > 0
-}
-
 // findTierRoute returns the Route that takes a packet for an address between two links of the router, or nil.
 func findTierRoute(in, out link, dst netip.Addr) *route {
 	switch {

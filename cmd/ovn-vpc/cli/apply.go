@@ -52,10 +52,9 @@ tier and security groups as another opens nothing.
 that the VPC has recorded; see "ovn-vpc connections". It also rejects the change
 if it cannot tell, for example because the VPC does not set spec.logConnections,
 no guest is running, an agent does not answer, or an agent's recording is full.
-It rejects a change that closes traffic which the agents cannot record, such as
-that between a stateless tier and a peer.
-It cannot know whether the next hop of a tier route forwards, translates or
-answers a connection, so it can miss a connection through such a guest.
+The recording misses the traffic of stateless tiers, and often that inside a
+tier. It also cannot tell what a firewall guest does with a connection. Where
+there is such traffic, the flag accepts only changes that cannot touch it.
 
 A change that violates an existing or new expectation is rejected (exit code 3).
 --override-expectations applies it anyway and records the override.

@@ -274,6 +274,15 @@ func (e *callEvaluator) evaluateForwarding(c call, nextHop string) callResult {
 	return callResult{paths: []callPath{e.judgePath(c, from, to, []connection{leg})}}
 }
 
+// evaluateDelivery applies only the ingress rules of the guest that receives a call.
+func (e *callEvaluator) evaluateDelivery(c call, server string) callResult {
+	from := newUnassignedEndpoint(c.client.Address)
+	to := newUnassignedEndpoint(c.server.Address)
+	to.assignTo(e.guests[server])
+	leg := connection{from: from, to: to, headers: c.packet.Set()}
+	return callResult{paths: []callPath{e.judgePath(c, from, to, []connection{leg})}}
+}
+
 // newForwarder returns a guest that sends on the packets of a call, without translation.
 func (e *callEvaluator) newForwarder(c call, attachment string) *endpoint {
 	forwarder := newUnassignedEndpoint(c.client.Address)

@@ -227,8 +227,6 @@
 // [FindDenied] turns each recorded connection into the call that its client has made. It follows that call through
 // two policies, as one packet on every path that it can take (call.go), and compares the paths (recorded.go).
 // It finds the way as a query for two addresses does, and then matches the rules one by one.
-// [FindUnrecorded] finds the traffic that a change closes where no agent records connections (unrecorded.go),
-// also where an address gets a next hop with other rules (successor.go).
 //
 // # Extending the model
 //

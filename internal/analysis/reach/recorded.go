@@ -110,21 +110,27 @@ func (c recordedChecker) listDenials(recorded api.Connection) []denial {
 		return nil
 	}
 	call := c.before.newCall(recorded)
-	return c.compareResults(call, c.before.evaluateForwarding(call, hop), c.after.evaluateForwarding(call, hop))
+	if found := c.compareResults(call, c.before.evaluateForwarding(call, hop), c.after.evaluateForwarding(call, hop)); len(found) > 0 {
+		return found
+	}
+
+	// If the next hop has translated the destination, no spec leads to the server either, but its rules still apply.
+	server := recorded.Server.Attachment
+	if !c.before.isEnabled(server) || !c.after.isEnabled(server) {
+		return nil
+	}
+	return c.compareResults(call, c.before.evaluateDelivery(call, server), c.after.evaluateDelivery(call, server))
 }
 
 // checkCall is listDenials for one call.
 func (c recordedChecker) checkCall(call call) []denial {
-	before := c.before.evaluate(call)
-	denials := c.compareResults(call, before, c.evaluateAfter(call))
-	reachesServer := len(before.losses) == 0 && slices.ContainsFunc(before.paths, callPath.allowsReply)
-	if len(denials) > 0 || reachesServer {
+	denials := c.compareResults(call, c.before.evaluate(call), c.evaluateAfter(call))
+	if len(denials) > 0 || len(c.before.tierRoutes) == 0 {
 		return denials
 	}
 
-	// The call was recorded, although its packets cannot get to the server unchanged. So the next hop of a tier
-	// route must have answered them, as a transparent proxy does, or masqueraded them. No spec says what a next
-	// hop does, so this is a guess, and only the path to the next hop can be checked.
+	// The next hop of a tier route may answer or masquerade a call that could never get to the server unchanged.
+	// No spec says what a next hop does, so the path to the next hop must also stay open by itself.
 	call.isProxied = true
 	return c.compareResults(call, c.before.evaluate(call), c.evaluateAfter(call))
 }

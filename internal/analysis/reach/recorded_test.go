@@ -389,6 +389,17 @@ FloatingIP v/job: address: 203.0.113.11, attachment: job`
 	require.Empty(t, findReasons(t, specs, onlyFromProxy, []string{"10.0.3.11/32", "10.0.3.0/24"}, recorded))
 }
 
+// The next hop has translated the destination, so no spec leads from the client to the server.
+func TestFindDeniedBehindATranslatingNextHop(t *testing.T) {
+	c := listRecorded()["floating"]
+	c.Server = listRecorded()["balanced 2"].Server
+	c.NextHop = listRecorded()["firewalled"].NextHop
+	recorded := map[string]api.Connection{"translated": c}
+
+	closeServer := []string{"ACL v/app: defaults: {ingress: allow", "ACL v/app: defaults: {ingress: deny"}
+	require.Equal(t, "app/ingress default", findReasons(t, recordedSpecs, nil, closeServer, recorded)["translated"])
+}
+
 // The gateway has no SNAT. The next hop masquerades behind its floating IP, so its clients depend on the tier route.
 func TestFindDeniedBehindAMasqueradingNextHop(t *testing.T) {
 	specs := recordedSpecs + "\nFloatingIP v/fw: address: 203.0.113.11, attachment: fw"

@@ -48,7 +48,7 @@ func (r *Resource) AddressUses() []AddressUse {
 func describeTarget(r *Resource, addr netip.Addr) (target, ports string) {
 	var targets, portList []string
 	for _, ref := range r.Refs() {
-		if ref.To.Kind == KindAttachment || ref.To.Kind == KindVirtualIP {
+		if ref.To.Kind == KindAttachment || ref.To.Kind == KindVirtualIP || ref.Field == backendGroupField {
 			targets = append(targets, ref.To.String())
 		}
 	}

@@ -85,7 +85,7 @@ func (a *Allocator) Allocate(r, written *Resource) (*Resource, diag.Diagnostics)
 		return r, nil
 	}
 	allocated, diags := spec.allocate(a, r, written.Spec)
-	return r.WithSpec(allocated), diags
+	return a.recordFixedSources(r.WithSpec(allocated), written), diags
 }
 
 // isTaken reports whether a resource other than r holds the claim. An advisory claim counts even if r holds it:

@@ -43,6 +43,7 @@ type AttachmentSpec struct {
 //	allocate (attachment_address.go)      Allocator.Allocate
 //	isAllocated (attachment_address.go)   ParseRecord
 //	withoutRef (security_group.go)        Resource.Detach
+//	listIndirectDependents                Dependents; see backend_group.go
 //	disruptions (disruption_external.go)  Transition.Disruptions
 //	status                                Resource.Status
 var (

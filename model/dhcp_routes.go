@@ -146,9 +146,8 @@ func (s *TierSpec) warnAboutPublicAddresses(v *Validator, r *Resource) {
 		return target != nil && target.Tier == r.Metadata.Name
 	}
 	isServed := func(service *Service) bool {
-		isInTier := func(b Backend) bool { return b.Attachment.Tier == r.Metadata.Name }
 		isPublic := service.Tier == ""
-		return isPublic && slices.ContainsFunc(service.Backends, isInTier)
+		return isPublic && service.hasBackendIn(r.Metadata.Name)
 	}
 
 	if slices.ContainsFunc(List(view, r.Scope(), KindFloatingIP), isTargeted) || slices.ContainsFunc(Services(view, r.Scope()), isServed) {

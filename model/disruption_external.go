@@ -419,8 +419,10 @@ func (t Transition) listChangedProbeSources() (found []Disruption) {
 
 			oldAddress = old
 			for _, backend := range ServiceOf(t.Before, previous).Backends {
-				if backend.Attachment.Tier == source.Tier && slices.Contains(spec.Backends, backend.Name) {
-					keptBackends = append(keptBackends, t.Before.Get(previous.siblingID(KindAttachment, backend.Name)))
+				id := previous.siblingID(KindAttachment, backend.Name)
+				isKept := t.After.Get(id) != nil && spec.HasBackend(t.After.Get(id))
+				if backend.Attachment.Tier == source.Tier && isKept {
+					keptBackends = append(keptBackends, t.Before.Get(id))
 				}
 			}
 		}
@@ -539,10 +541,10 @@ func (t Transition) listMigrationOutage(old, s *AttachmentSpec) []Disruption {
 	}
 
 	var cutOff []string
-	for _, r := range t.After.Referrers(t.New.ID(), IndexOf(KindLoadBalancer)) {
-		spec := r.Spec.(*LoadBalancerSpec)
+	for _, r := range ListTrafficUsers(t.After, t.New) {
+		spec, isBalancer := r.Spec.(*LoadBalancerSpec)
 		// A UDP probe without an answer counts as a success.
-		if spec.HealthCheck != nil && slices.ContainsFunc(spec.Listeners, func(l Listener) bool { return l.Protocol == ProtoTCP }) {
+		if isBalancer && spec.HealthCheck != nil && slices.ContainsFunc(spec.Listeners, func(l Listener) bool { return l.Protocol == ProtoTCP }) {
 			cutOff = append(cutOff, r.ID().String())
 		}
 	}

@@ -297,7 +297,7 @@ func (t Transition) describeTargetChange() cutoff {
 // receivesTraffic reports whether a floating IP or a service leads to an address of the attachment after the plan.
 func (t Transition) receivesTraffic(addr netip.Addr) bool {
 	isTarget := func(b Backend) bool { return b.Address == addr }
-	for _, user := range t.After.Referrers(t.New.ID(), IndexAll) {
+	for _, user := range ListTrafficUsers(t.After, t.New) {
 		if user.Kind == KindFloatingIP {
 			if target := FloatingTargetOf(t.After, user); target != nil && target.Address == addr {
 				return true

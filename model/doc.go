@@ -84,7 +84,8 @@
 //	ExternalNetwork  external_network.go, segment.go, bridge_mapping.go, drain.go, automatic_drain.go
 //	FloatingIP       floating_ip.go
 //	Gateway          gateway.go, gateway_chassis.go, gateway_validation.go, snat.go
-//	LoadBalancer     load_balancer.go, health_check.go, load_balancer_status.go, session_affinity.go, former_backend.go
+//	LoadBalancer     load_balancer.go, health_check.go, load_balancer_status.go, session_affinity.go, backend_group.go,
+//	                 former_backend.go
 //	Peering          peering.go, peering_accept.go, peering_change.go, peering_consent.go
 //	PortForward      port_forward.go
 //	Route            route.go, tier_route.go, tier_route_validation.go

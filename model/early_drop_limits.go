@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math/bits"
 	"net/netip"
@@ -20,7 +21,7 @@ const MaxEarlyDropMatches = 50_000
 func (v *Validator) checkEarlyDropLimit(vpc string) {
 	changed := v.lastInput(vpc, KindLoadBalancer, KindPortForward, KindSecurityGroup, KindTier)
 	if changed == nil {
-		changed = v.findRenumberedBackend(vpc)
+		changed = cmp.Or(v.findRenumberedBackend(vpc), v.findJoiningBackend(vpc))
 	}
 	if changed == nil {
 		return
@@ -38,7 +39,7 @@ func (v *Validator) findRenumberedBackend(vpc string) *Resource {
 		if !ok || old == nil || slices.Equal(spec.Addresses, old.Spec.(*AttachmentSpec).Addresses) {
 			continue
 		}
-		if v.view.Count(r.ID(), IndexOf(KindLoadBalancer)) > 0 {
+		if v.view.Count(r.ID(), IndexOf(KindLoadBalancer)) > 0 || len(ListGroupBalancers(v.view, r)) > 0 {
 			return r
 		}
 	}
@@ -52,14 +53,18 @@ func countEarlyDropMatches(v View, vpc string) int {
 	localTiers := min(v.Count(VPCID(vpc), IndexOf(KindTier)), GuestsPerHypervisor)
 	matches := 0
 
-	for _, s := range Services(v, vpc) {
+	for _, r := range listValidServices(v, vpc) {
 		var udp []PortRange
-		for _, l := range s.Listeners {
+		for _, l := range serviceWithoutBackends(r).Listeners {
 			if l.Protocol == ProtoUDP {
 				udp = append(udp, PortRange{uint16(l.Port), uint16(l.Port)})
 			}
 		}
-		if len(udp) == 0 || len(s.Backends) == 0 {
+		if len(udp) == 0 {
+			continue
+		}
+		s := ServiceOf(v, r)
+		if len(s.Backends) == 0 {
 			continue
 		}
 		ports := countPortMatches(mergePorts(udp)) + 1 // a drop also matches fragments

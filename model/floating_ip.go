@@ -288,12 +288,13 @@ func rejectDistributedBackend(v *Validator, attachment ID) {
 		return
 	}
 
-	for _, user := range v.view.Referrers(attachment, IndexAll) {
+	backend := v.view.Get(attachment)
+	for _, user := range ListTrafficUsers(v.view, backend) {
 		if service := ServiceOf(v.view, user); service == nil || service.Tier != "" {
 			continue // not a public service
 		}
 
-		cause := fieldRef{user, user.findRefField(attachment)}
+		cause, _ := v.findBackendCause(user, backend)
 		for _, fip := range fips {
 			if v.hasTooManyErrors() {
 				return

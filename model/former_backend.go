@@ -40,6 +40,13 @@ func listFormerBackends(r *Resource, before, after View) []netip.Addr {
 	return former
 }
 
+// HasNewBackendState reports whether two versions of a load balancer remember different former or drained backends.
+// That can happen although the spec stays the same. It returns false for other kinds.
+func HasNewBackendState(before, after *Resource) bool {
+	return !slices.Equal(before.State.FormerBackends, after.State.FormerBackends) ||
+		!slices.Equal(before.State.DrainedBackends, after.State.DrainedBackends)
+}
+
 // findPredecessor returns the stored version of a load balancer, or nil. That version can have another name.
 func findPredecessor(r *Resource, before, after View) *Resource {
 	if stored := before.Get(r.ID()); stored != nil || !isValid(r, "spec") {

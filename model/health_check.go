@@ -127,11 +127,11 @@ func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*Hea
 
 	// A new list of backends also drops the sources of the tiers that it leaves. Otherwise, reverting
 	// a commit that added a backend in another tier would leave that tier's source behind.
+	// The members of a backend group can change at any time.
 	old := a.Previous(r.ID())
-	hasNewBackends := old != nil && !slices.Equal(old.Spec.(*LoadBalancerSpec).Backends, r.Spec.(*LoadBalancerSpec).Backends)
-	isLeft := func(source ProbeSource) bool {
-		return hasNewBackends && !slices.ContainsFunc(service.Backends, func(b Backend) bool { return b.Attachment.Tier == source.Tier })
-	}
+	hasNewList := old != nil && !slices.Equal(old.Spec.(*LoadBalancerSpec).Backends, r.Spec.(*LoadBalancerSpec).Backends)
+	hasNewBackends := hasNewList || HasBackendGroup(old) || HasBackendGroup(r)
+	isLeft := func(source ProbeSource) bool { return hasNewBackends && !service.hasBackendIn(source.Tier) }
 
 	check := service.HealthCheck.withoutSources(func(source ProbeSource) bool {
 		isObsolete := !fits(source) || isLeft(source)
@@ -189,26 +189,42 @@ func validateProbeSources(v *Validator, r *Resource, s *LoadBalancerSpec) {
 // warnAboutSharedProbes finds a load balancer that checks the same backend port with other settings. OVN has one monitor
 // for that port, and gives it the settings of either. An error would make it impossible to change them one after the other.
 func warnAboutSharedProbes(v *Validator, r *Resource, s *LoadBalancerSpec) {
-	if s.HealthCheck == nil || !isInput(r) {
+	if s.HealthCheck == nil {
 		return
 	}
 
-	isBackend := map[string]bool{}
-	for _, name := range s.Backends {
-		isBackend[name] = true
+	view := WithoutPreconditions(v.view)
+	backends := s.listBackends(view, r)
+	if !isInput(r) {
+		backends = slices.DeleteFunc(backends, func(attachment *Resource) bool { return !v.joinsGroup(r, attachment) })
 	}
 
-	for _, other := range List(v.view, r.Scope(), KindLoadBalancer) {
+	for _, other := range List(view, r.Scope(), KindLoadBalancer) {
 		spec := other.Spec.(*LoadBalancerSpec)
 		if !isValid(other, "spec") || spec.HealthCheck == nil || spec.HealthCheck.hasSettingsOf(s.HealthCheck) {
 			continue
 		}
 
-		sharesBackend := slices.ContainsFunc(spec.Backends, func(name string) bool { return isBackend[name] })
-		if sharesBackend && spec.Address.Is6() == s.Address.Is6() && slices.ContainsFunc(spec.Listeners, s.hasTargetOf) {
+		if spec.Address.Is6() != s.Address.Is6() || !slices.ContainsFunc(spec.Listeners, s.hasTargetOf) {
+			continue
+		}
+
+		// The input may lack the attachments, and a group may have no members yet.
+		isListedByBoth := slices.ContainsFunc(s.Backends, func(name string) bool { return slices.Contains(spec.Backends, name) })
+		sharesGroup := s.BackendGroup != "" && s.BackendGroup == spec.BackendGroup
+		shared := slices.IndexFunc(backends, spec.HasBackend)
+		sharesBackend := shared >= 0 || isListedByBoth || sharesGroup
+
+		const fix = "use the same interval, timeout and thresholds"
+		if isInput(r) && sharesBackend {
 			v.warn(fieldRef{r, "spec.healthCheck"},
-				fmt.Sprintf("%s checks the same backend and port with other settings, and OVN may use either for both", other.ID()),
-				"use the same interval, timeout and thresholds")
+				fmt.Sprintf("%s checks the same backend and port with other settings, and OVN may use either for both", other.ID()), fix)
+			return
+		}
+		if shared >= 0 && !sharesGroup { // with one group, the load balancers have had the warning
+			both := namesOf(Sort([]*Resource{r, other}))
+			v.warn(fieldRef{backends[shared], "spec.securityGroups"},
+				fmt.Sprintf("the load balancers %s and %s check its port with different settings, and OVN may use either", both[0], both[1]), fix)
 			return
 		}
 	}

@@ -40,7 +40,8 @@ type LoadBalancerSpec struct {
 	Address         netip.Addr      `json:"address,omitzero" computed:"allocated" dependsOn:"scheme,tier,floatingIP" doc:"Virtual IPv4 or IPv6 address. The VPC's public gateway, port forwards and public load balancers can share one. Default: the address of floatingIP, or else allocated, IPv4 if available."`
 	FloatingIP      string          `json:"floatingIP,omitempty" doc:"Floating IP without a target, whose address to use. Not allowed for internal. Default: none."`
 	Listeners       []Listener      `json:"listeners" doc:"Up to 50 ports to accept connections on. Required."`
-	Backends        []string        `json:"backends,omitempty" doc:"Up to 256 attachments. A disabled attachment gets no connections. Deleting an attachment removes it from this list. Default: none; connections are refused."`
+	Backends        []string        `json:"backends,omitempty" doc:"Up to 256 attachments. A disabled attachment gets no connections. Deleting an attachment removes it from this list. Default: none. Without any backend, connections are refused."`
+	BackendGroup    string          `json:"backendGroup,omitempty" doc:"Security group whose members are backends, in addition to those in backends. A guest gets connections as soon as it joins. The limit of 256 covers both. Default: none."`
 	HealthCheck     *HealthCheck    `json:"healthCheck,omitempty" doc:"Probes the target ports, and sends new connections only to healthy backends. Write {} for the default settings. Default: off."`
 	SessionAffinity SessionAffinity `json:"sessionAffinity,omitzero" default:"none" doc:"With client-ip, the load balancer sends all connections from one address to the same backend. With none, each connection can go to any backend. Default: none."`
 	Gateway         string          `json:"gateway,omitempty" computed:"resolved" dependsOn:"scheme" doc:"The VPC's public gateway. Set automatically for public."`
@@ -145,6 +146,7 @@ func (s *LoadBalancerSpec) checkFields(c *checker) {
 
 	s.checkListeners(c)
 	c.checkNames("spec.backends", s.Backends, MaxBackends, syntax.DNSLabel)
+	c.checkOptional(backendGroupField, s.BackendGroup, syntax.DNSLabel)
 	if s.HealthCheck != nil {
 		s.HealthCheck.checkFields(c, s.Listeners)
 	}
@@ -179,6 +181,9 @@ func (s *LoadBalancerSpec) refs(r *Resource) []Ref {
 	for i, name := range s.Backends {
 		refs = append(refs, Ref{To: r.siblingID(KindAttachment, name), Field: fieldpath.Index("spec.backends", i), Weak: true})
 	}
+	if s.BackendGroup != "" {
+		refs = append(refs, Ref{To: r.siblingID(KindSecurityGroup, s.BackendGroup), Field: backendGroupField})
+	}
 	for i, source := range s.HealthCheck.listSources() {
 		refs = append(refs, Ref{To: r.siblingID(KindTier, source.Tier), Field: probeSourceField(i) + ".tier", Weak: true})
 	}
@@ -190,6 +195,8 @@ func (s *LoadBalancerSpec) withoutRef(target ID) Spec {
 	switch {
 	case target.Kind == KindAttachment:
 		spec.Backends = removeName(s.Backends, target.Name)
+	case target.Kind == KindSecurityGroup:
+		spec.BackendGroup = ""
 	case target.Kind == KindTier && target.Name != s.Tier:
 		spec.HealthCheck = s.HealthCheck.withoutSources(func(source ProbeSource) bool { return source.Tier == target.Name })
 	default:
@@ -307,6 +314,9 @@ func (s *LoadBalancerSpec) validateRelations(v *Validator, r *Resource) {
 	}
 
 	validateProbeSources(v, r, s)
+	if s.BackendGroup != "" && !s.checkBackendCount(v, r) {
+		return
+	}
 	warnAboutSharedProbes(v, r, s)
 	validateService(v, r)
 }

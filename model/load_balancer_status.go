@@ -60,8 +60,14 @@ func (s *LoadBalancerSpec) status(_ *Resource, _ View, state OVNState) any {
 // check. The server looks only at such backends, so it would never end any other drain. Resource.UpdateState calls this hook.
 func (s *LoadBalancerSpec) nextState(r *Resource, before, after View, _ bool, _ time.Time) State {
 	state := State{FormerBackends: listFormerBackends(r, WithoutPreconditions(before), WithoutPreconditions(after))}
+	if s.BackendGroup != "" {
+		state.FixedSources = r.State.FixedSources // see Allocator.recordFixedSources
+	}
+
 	for _, name := range r.State.DrainedBackends {
-		if s.HealthCheck != nil && slices.Contains(s.Backends, name) {
+		attachment := WithoutPreconditions(after).Get(r.siblingID(KindAttachment, name))
+		isBackend := slices.Contains(s.Backends, name) || s.hasInGroup(attachment)
+		if s.HealthCheck != nil && isBackend {
 			state.DrainedBackends = append(state.DrainedBackends, name)
 		}
 	}

@@ -199,6 +199,7 @@ type indirectDependency interface {
 }
 
 var (
+	_ indirectDependency = (*AttachmentSpec)(nil)
 	_ indirectDependency = (*ExternalNetworkSpec)(nil)
 	_ indirectDependency = (*GatewaySpec)(nil)
 )

@@ -72,6 +72,10 @@ func (s *Service) DrainedBackends() []Backend {
 	return drained
 }
 
+func (s *Service) hasBackendIn(tier string) bool {
+	return slices.ContainsFunc(s.Backends, func(b Backend) bool { return b.Attachment.Tier == tier })
+}
+
 // HasRangeWith reports whether the spec lists a public port as part of a range.
 func (s *Service) HasRangeWith(port int) bool {
 	return slices.ContainsFunc(s.Resource.Spec.(serviceSpec).listPorts(), func(r servicePorts) bool {
@@ -104,19 +108,20 @@ func ServiceOf(v View, r *Resource) *Service {
 	}
 
 	var s *Service
-	var backends []string
+	var backends []*Resource
 	switch spec := r.Spec.(type) {
 	case *LoadBalancerSpec:
 		s = &Service{Resource: r, Address: spec.Address, Tier: spec.Tier, Gateway: spec.Gateway,
 			Listeners: spec.Listeners, HealthCheck: spec.HealthCheck, KeepsClients: spec.SessionAffinity == AffinityClientIP}
-		backends = spec.Backends
+		backends = spec.listBackends(v, r)
 	case *PortForwardSpec:
 		s = &Service{Resource: r, Address: spec.Address, Gateway: spec.Gateway, Listeners: spec.buildListeners()}
-		backends = []string{spec.Attachment}
+		backends = []*Resource{v.Get(r.siblingID(KindAttachment, spec.Attachment))}
 	}
 
-	for _, name := range backends {
-		if attachment := v.Get(r.siblingID(KindAttachment, name)); isValid(attachment, "spec") {
+	for _, attachment := range backends {
+		if isValid(attachment, "spec") {
+			name := attachment.Metadata.Name
 			spec := attachment.Spec.(*AttachmentSpec)
 			s.Backends = append(s.Backends, Backend{
 				Name:       name,
@@ -147,13 +152,19 @@ func CheckedServices(v View, vpc string) (services []*Service) {
 
 // Services returns the port forwards and load balancers of a VPC, sorted by ID.
 func Services(v View, vpc string) (services []*Service) {
-	for _, r := range slices.Concat(List(v, vpc, KindPortForward), List(v, vpc, KindLoadBalancer)) {
-		if s := ServiceOf(v, r); s != nil {
-			services = append(services, s)
-		}
+	for _, r := range listValidServices(v, vpc) {
+		services = append(services, ServiceOf(v, r))
 	}
 	return services
 }
+
+func listValidServices(v View, vpc string) []*Resource {
+	services := slices.Concat(List(v, vpc, KindPortForward), List(v, vpc, KindLoadBalancer))
+	return slices.DeleteFunc(services, func(r *Resource) bool { return !isValid(r, "spec") })
+}
+
+// serviceWithoutBackends is ServiceOf for a caller that must not depend on the backends.
+func serviceWithoutBackends(r *Resource) *Service { return ServiceOf(NewGraph(), r) }
 
 // HasServices reports whether a VPC has a port forward or a load balancer.
 func HasServices(v View, vpc string) bool {
@@ -179,8 +190,8 @@ func validateService(v *Validator, r *Resource) {
 	checkedTiers := map[string]bool{} // the backends of a tier share one warning
 	for _, backend := range s.Backends {
 		id := r.siblingID(KindAttachment, backend.Name)
-		at := fieldRef{r, r.findRefField(id)}
-		attachment := v.view.Get(id)
+		at := findBackendField(r, id)
+		attachment := WithoutPreconditions(v.view).Get(id) // ServiceOf has added the preconditions
 
 		if s.Address.IsValid() {
 			requireAddress(v, at, attachment, familyOf(s.Address))
@@ -194,11 +205,11 @@ func validateService(v *Validator, r *Resource) {
 				"use another interface ID, or remove the health check", at, fieldRef{attachment, "spec.interfaceID"})
 		}
 
-		if isPublic && isInput(r) {
+		if cause, isNew := v.findBackendCause(r, attachment); isPublic && isNew {
 			rejectDistributedBackend(v, id)
 			if tier := backend.Attachment.Tier; !checkedTiers[tier] {
 				checkedTiers[tier] = true
-				warnAboutMissingDefaultRoute(v, at, tier)
+				warnAboutMissingDefaultRoute(v, cause, tier)
 			}
 		}
 		if isPublic {
@@ -225,17 +236,37 @@ func validateService(v *Validator, r *Resource) {
 func (v *Validator) checkServiceLimits(vpc string) {
 	changed := v.lastInput(vpc, KindLoadBalancer, KindPortForward, KindTier)
 	if changed == nil {
+		changed = v.findJoiningBackend(vpc)
+	}
+	if changed == nil {
 		return
 	}
 
-	var matches, probes int
-	for _, s := range Services(v.view, vpc) {
-		matches += len(s.Listeners) * (len(s.Backends) + v.view.Count(VPCID(vpc), IndexOf(KindTier)))
-		if s.HealthCheck != nil {
-			probes += len(s.Listeners) * len(s.Backends)
+	// Most VPCs are within the limits even if all backend groups are full. The members then need
+	// no preconditions, so that the attaches to different load balancers do not conflict.
+	matches, probes := measureServices(v.view, vpc, func(r *Resource) int {
+		if HasBackendGroup(r) {
+			return MaxBackends
 		}
+		return len(ServiceOf(WithoutPreconditions(v.view), r).Backends)
+	})
+	if matches > MaxServiceMatches || probes > MaxHealthProbes {
+		matches, probes = measureServices(v.view, vpc, func(r *Resource) int { return len(ServiceOf(v.view, r).Backends) })
 	}
 
 	v.checkTotal(changed, matches, MaxServiceMatches, "matches for load balancers and port forwards (ports x (backends + tiers))")
 	v.checkTotal(changed, probes, MaxHealthProbes, "health probes (listeners x backends)")
+}
+
+// measureServices returns the usage of MaxServiceMatches and MaxHealthProbes, for the given numbers of backends.
+func measureServices(v View, vpc string, countBackends func(service *Resource) int) (matches, probes int) {
+	for _, r := range listValidServices(v, vpc) {
+		s := serviceWithoutBackends(r)
+		backends := countBackends(r)
+		matches += len(s.Listeners) * (backends + v.Count(VPCID(vpc), IndexOf(KindTier)))
+		if s.HealthCheck != nil {
+			probes += len(s.Listeners) * backends
+		}
+	}
+	return matches, probes
 }

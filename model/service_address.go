@@ -81,8 +81,11 @@ func findFloatingAddress(v View, r *Resource, name string) netip.Addr {
 }
 
 // WithRuntimeValues returns an earlier version of a resource with the values that it copies from the Runtime
-// resources of a view. Those are not rolled back, so a service follows the present address of its floating IP.
-func (r *Resource) WithRuntimeValues(v View) *Resource {
+// resources of a view. Those are not rolled back, so a service follows the present address of its floating IP,
+// and the members of its backend group. current is the present version of the resource, or nil.
+func (r *Resource) WithRuntimeValues(v View, current *Resource) *Resource {
+	r = withoutUnusedSources(v, r, current)
+
 	spec, isService := r.Spec.(serviceSpec)
 	if !isService || spec.floatingIP() == "" {
 		return r

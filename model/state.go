@@ -31,6 +31,8 @@ type State struct {
 	// FormerBackends has the addresses that may still have TCP connections of a load balancer, although it no
 	// longer lists them with that port. The latest come first. See former_backend.go.
 	FormerBackends []netip.Addr `json:"formerBackends,omitempty"`
+	// FixedSources has the probe sources that the user has chosen for a load balancer with a backend group. See backend_group.go.
+	FixedSources []ProbeSource `json:"fixedSources,omitempty"`
 
 	// HasFormerMembers is set for good once a member of security groups has given up a MAC in a tier.
 	HasFormerMembers bool `json:"hasFormerMembers,omitempty"`

@@ -66,7 +66,10 @@ func (c Change) affectsExpectations(ctx context.Context) bool {
 	if len(floatingIPs) > 0 && c.floatingIPsMayViolate(ctx, floatingIPs, expectations) {
 		return true
 	}
-	return len(members) > 0 && c.membersMayViolate(ctx, members, expectations)
+	if len(members) == 0 {
+		return false
+	}
+	return c.membersMayViolate(ctx, members, expectations) || c.backendsMayViolate(ctx, members, expectations)
 }
 
 // changesNeededAddress reports whether the change of an existing attachment can take away an address that

@@ -65,7 +65,9 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 	}
 
 	// A member that other resources use, such as a backend, also gets traffic for other addresses than its own.
-	inputs := readExpectationInputs(c.After, c.VPC, model.List(c.After, c.VPC, model.KindFloatingIP))
+	// backendsMayViolate checks that traffic for the members of a backend group.
+	floatingIPs := model.List(c.After, c.VPC, model.KindFloatingIP)
+	inputs := readNamedInputs(c.After, c.VPC, slices.Concat(floatingIPs, listAnnouncedRouters(c.After, c.VPC)))
 	classifier := newMemberClassifier(inputs)
 	if slices.ContainsFunc(changed, classifier.isUnique) {
 		return true
@@ -76,6 +78,15 @@ func (c Change) membersMayViolate(ctx context.Context, ids []model.ID, expectati
 	if err != nil || policy == nil {
 		return true
 	}
+
+	// Only the client of a load balancer depends on its backend group. Other members must not conflict with its attaches.
+	if calls, _ := findInvolved(policy, listCalls(expectations, inputs), c.listAddresses(ids)); len(calls) > 0 {
+		resources = expandBackendGroups(c.After, resources)
+		if policy, err = compileExpectationPolicy(ctx, c.After, c.VPC, c.CanView, resources); err != nil {
+			return true
+		}
+	}
+
 	unsettled, err := c.listUnsettled(ctx, policy, resources, expectations, c.listAddresses(created), c.listAddresses(changed))
 	if err != nil {
 		return true

@@ -185,5 +185,5 @@ func (c Change) isPartOfRelease(id model.ID) bool {
 			detached = detached.Detach(ref.To)
 		}
 	}
-	return model.Equal(detached, after)
+	return model.Equal(model.WithoutGroupSources(detached), model.WithoutGroupSources(after))
 }

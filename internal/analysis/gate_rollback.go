@@ -101,6 +101,10 @@ func (c Change) mayExpose(id model.ID) bool {
 		return false
 	}
 
+	if len(model.ListGroupBalancers(model.WithoutPreconditions(c.After), r)) > 0 && c.changesMember(id) {
+		return true
+	}
+
 	// An old port forward, for example, can name a guest that is deleted and then created again.
 	hasUsers := model.WithoutPreconditions(c.After).Count(id, model.IndexAll) > 0
 	if floating, isFloating := r.Spec.(*model.FloatingIPSpec); isFloating {

@@ -36,6 +36,11 @@ func isUnmodeled(kind model.Kind) bool {
 // its traffic between tiers. It does not list attachments, because a gate would
 // then conflict with every concurrent attachment change.
 func readPolicyInputs(v model.View, vpc string, extra []*model.Resource) []*model.Resource {
+	return expandBackendGroups(v, readNamedInputs(v, vpc, extra))
+}
+
+// readNamedInputs is readPolicyInputs without the members of backend groups. Its policy is wrong about calls to their load balancers.
+func readNamedInputs(v model.View, vpc string, extra []*model.Resource) []*model.Resource {
 	// Start with the VPC's tiers, ACLs and so on, and the attachments that can send from addresses besides their own.
 	resources := slices.Concat(model.Structure(v, vpc), v.Referrers(model.VPCID(vpc), model.IndexExtraSources), extra)
 

@@ -140,7 +140,11 @@ func buildExpectationPolicy(ctx context.Context, v model.View, vpc string, canVi
 
 // readExpectationInputs is readPolicyInputs with the guests that DHCP announces as routers. Allowed traffic must pass their groups.
 func readExpectationInputs(v model.View, vpc string, extra []*model.Resource) []*model.Resource {
-	var routers []*model.Resource
+	return readPolicyInputs(v, vpc, slices.Concat(extra, listAnnouncedRouters(v, vpc)))
+}
+
+// listAnnouncedRouters returns the guests that DHCP announces as routers.
+func listAnnouncedRouters(v model.View, vpc string) (routers []*model.Resource) {
 	for _, tier := range model.List(v, vpc, model.KindTier) {
 		for _, addr := range reach.ListAnnouncedRouters(tier.Spec.(*model.TierSpec)) {
 			if owner := model.FindAddressOwner(v, tier.ID(), addr); owner != nil {
@@ -148,7 +152,7 @@ func readExpectationInputs(v model.View, vpc string, extra []*model.Resource) []
 			}
 		}
 	}
-	return readPolicyInputs(v, vpc, slices.Concat(extra, routers))
+	return routers
 }
 
 // compileExpectationPolicy is compilePolicy for verifying expectations. The policy finds the holder of an address

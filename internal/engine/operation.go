@@ -26,7 +26,7 @@ const maxAttempts = 12
 
 // maxSerializedAttempts applies to edits of Versioned resources. All of those in
 // a VPC conflict, so an edit may have to outlast another server's whole queue.
-// It also applies to a withdrawal that has paused its peers.
+// It also applies to a withdrawal that has paused its peers, and to an attach that changes the backends of a load balancer.
 const maxSerializedAttempts = 72
 
 // maxViolations limits the attempts that the database rejects for a constraint.

@@ -59,6 +59,14 @@ func (s step) changesShared() bool {
 // every member of a security group.
 func (s step) changesStructure(vpc string) bool {
 	return slices.ContainsFunc(s.plan.VPCs[s.part].Changes, func(c api.ResourceChange) bool {
+		return c.ID().Scope() == vpc && c.Kind.Lifecycle() == model.Versioned && c.Action != api.ActionDependent
+	})
+}
+
+// rewritesStructure reports whether a transaction writes rows of a VPC's structure, even if only because they follow
+// another resource. For example, an attach to a backend group writes the rows of the load balancer.
+func (s step) rewritesStructure(vpc string) bool {
+	return slices.ContainsFunc(s.plan.VPCs[s.part].Changes, func(c api.ResourceChange) bool {
 		return c.ID().Scope() == vpc && c.Kind.Lifecycle() == model.Versioned
 	})
 }
@@ -82,6 +90,14 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 		return
 	}
 
+	// The attaches to one load balancer commit one after the other, so one of them may have to outlast many.
+	// They pause late, because a pause would delay all other guests of the VPC each time a few backends start together.
+	patience := attemptsBeforePause
+	if s.rewritesStructure(vpc) && !s.changesStructure(vpc) {
+		op.attemptLimit = maxSerializedAttempts
+		patience = maxAttempts
+	}
+
 	// A change that is known to conflict with many writers pauses at once. An attach normally succeeds on a retry, so it
 	// pauses only after several. It can need that: the first guest with some combination of tier and groups may read all members.
 	//
@@ -90,7 +106,7 @@ func (op *operation) pauseAfterConflict(ctx context.Context, s step, conflict *n
 	isCollidingEdit := op.request.Operation == api.OperationEdit && conflict.Row == store.HeadKey(vpc)
 	changesStructure := s.changesStructure(vpc) && !isCollidingEdit
 	conflictsWithMany := changesStructure || op.Openings != nil
-	if !conflictsWithMany && op.attempt+1 < attemptsBeforePause {
+	if !conflictsWithMany && op.attempt+1 < patience {
 		return
 	}
 

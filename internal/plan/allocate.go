@@ -53,7 +53,42 @@ func (p *planner) allocateValues(ctx context.Context) error {
 	for _, m := range puts {
 		p.inputs = append(p.inputs, p.changes[m.ID].after)
 	}
+	p.followMembers(&allocator)
 	return nil
+}
+
+// followMembers updates the load balancers whose backend groups the request changes, unless it writes them itself. They
+// get the probe sources that their backends need, and remember the backends that they lose.
+func (p *planner) followMembers(allocator *model.Allocator) {
+	isInput := map[model.ID]bool{}
+	for _, r := range p.inputs {
+		isInput[r.ID()] = true
+	}
+
+	for _, sp := range p.sortedScopes() {
+		var changed []*model.Resource
+		for _, c := range sp.affected {
+			changed = append(changed, c.before, c.after)
+		}
+
+		allocator.View = sp.after
+		for _, stored := range model.ListGroupBalancers(sp.before, changed...) {
+			r := p.plan.Desired.Get(stored.ID())
+			if r == nil || isInput[r.ID()] {
+				continue
+			}
+
+			next, found := allocator.FollowMembers(r)
+			p.report(found...)
+			next = next.UpdateState(sp.before, sp.after, false, p.request.Now)
+			if model.Equal(r, next) && r.State.Marshal() == next.State.Marshal() {
+				continue // the usual attach changes only the rows
+			}
+
+			p.setDesired(r.ID(), next)
+			p.changes[r.ID()].followsMembers = model.Equal(stored, r)
+		}
+	}
 }
 
 // listFormerOfKind implements model.Allocator.FormerOfKind. The snapshot does not know yet what this plan releases.

@@ -62,7 +62,7 @@ func addImpact(to *api.VPCPlan, other api.VPCPlan) {
 
 func (sp *scopePlanner) listModified() (ids []model.ID) {
 	for _, c := range sp.affected {
-		if c.modified {
+		if c.modified && !c.followsMembers {
 			ids = append(ids, c.id)
 		}
 	}
@@ -344,7 +344,7 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *mod
 		// What survives the rollback must be valid in the old structure.
 		previous.Put(survivor)
 		validator := model.NewValidator([]*model.Resource{survivor}, getReplaced)
-		resources := append(previous.Referrers(c.id, model.IndexAll), survivor)
+		resources := append(model.ListTrafficUsers(previous, survivor), survivor)
 		found, err := validator.Validate(ctx, sp.reads.View(previous), resources)
 		if err != nil {
 			return err

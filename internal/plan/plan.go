@@ -255,7 +255,10 @@ type change struct {
 	// detached is set if the record only loses weak references to Runtime resources. That is
 	// always allowed, and has no revision.
 	detached bool
-	repair   bool // all rows are compared with the database
+	// followsMembers is set if the record changes only because the members of its backend group do. That has no
+	// revision either, and the gates check the members instead.
+	followsMembers bool
+	repair         bool // all rows are compared with the database
 
 	old, want nbdb.Fragment // the translations of before and after
 	have      nbdb.Fragment // the rows and edges in the database

@@ -271,9 +271,14 @@ func (p *planner) addAffected() {
 
 	// Dependents can be outside the structure, such as the attachments of a tier or the gateways of a network.
 	for _, sp := range p.sortedScopes() {
+		isIncluded := map[model.ID]bool{} // all members of a backend group have the same dependent
 		for _, c := range mutated[sp] {
-			if c.modified {
-				for _, r := range model.Dependents(sp.after, c.before, c.after) {
+			if !c.modified {
+				continue
+			}
+			for _, r := range model.Dependents(sp.after, c.before, c.after) {
+				if !isIncluded[r.ID()] {
+					isIncluded[r.ID()] = true
 					sp.includeDependent(r)
 					sp.dependents = append(sp.dependents, r)
 				}
@@ -300,7 +305,9 @@ func (sp *scopePlanner) includeDependent(r *model.Resource) {
 }
 
 // entersHistory reports whether the change alters the structure of a VPC.
-func (c *change) entersHistory() bool { return c.modified && c.isVersioned() && !c.detached }
+func (c *change) entersHistory() bool {
+	return c.modified && c.isVersioned() && !c.detached && !c.followsMembers
+}
 
 func (c *change) isVersioned() bool { return c.id.Kind.Lifecycle() == model.Versioned }
 

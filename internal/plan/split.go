@@ -31,7 +31,7 @@ func (p *planner) splitBySize(changes []*change) [][]*change {
 	var deleted, main, created []*change
 	for _, c := range changes {
 		switch {
-		case c.id.Kind.Lifecycle() != model.Runtime || p.handsOverSharedValue(c):
+		case c.id.Kind.Lifecycle() != model.Runtime || p.handsOverSharedValue(c) || p.isGroupBackend(c):
 			main = append(main, c)
 		case c.after == nil && p.snap.Graph.Count(c.id, model.IndexAll) == 0:
 			deleted = append(deleted, c)
@@ -47,6 +47,11 @@ func (p *planner) splitBySize(changes []*change) [][]*change {
 		transactions = append(transactions, main)
 	}
 	return slices.AppendSeq(transactions, slices.Chunk(created, chunkSize))
+}
+
+// isGroupBackend reports whether the rows of a load balancer depend on the resource, before or after the plan.
+func (p *planner) isGroupBackend(c *change) bool {
+	return len(model.ListGroupBalancers(p.snap.Graph, c.before))+len(model.ListGroupBalancers(p.plan.Desired, c.after)) > 0
 }
 
 // handsOverSharedValue reports whether the plan passes a value such as a public address to or from

@@ -180,6 +180,8 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 				// Give the tier a new version, so that concurrent attaches plan again. An attach without
 				// security groups must take its MAC out of the new set, which its plan has not seen.
 				batch.PutMetadata(c.before, c.after)
+			} else if model.HasNewBackendState(c.before, c.after) {
+				batch.PutMetadata(c.before, c.after) // the new rows follow from that state
 			}
 		case c.changesOnlyMetadata():
 			batch.PutMetadata(c.before, c.after)

@@ -28,6 +28,7 @@ func TestCost(t *testing.T) {
 		"AttachIsIndependentOfHistory":  testAttachAfterReleases,
 		"FloatingIPIsIndependentOfSize": testAssignTraffic,
 		"GroupsAreIndependentOfSize":    testGroupTraffic,
+		"BackendIsIndependentOfSize":    testBackendTraffic,
 		"IdleServerWritesOnlyProbes":    testIdleServer,
 		"GetAvoidsScans":                testScans,
 		"CommandsCostOneVPC":            testCommands,

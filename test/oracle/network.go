@@ -297,7 +297,13 @@ func (v *VPC) addFloatingIPs(resources []*model.Resource) {
 
 func (v *VPC) addServices(resources []*model.Resource) {
 	for _, spec := range listSpecs[*model.LoadBalancerSpec](resources, v.Name) {
-		s := service{address: spec.Address, listeners: spec.Listeners, backends: v.listBackends(spec.Address, spec.Backends...)}
+		names := slices.Clone(spec.Backends)
+		for _, g := range v.Guests {
+			if slices.Contains(g.Groups, spec.BackendGroup) && !slices.Contains(names, g.Name) {
+				names = append(names, g.Name)
+			}
+		}
+		s := service{address: spec.Address, listeners: spec.Listeners, backends: v.listBackends(spec.Address, names...)}
 		v.services = append(v.services, s)
 	}
 	for _, spec := range listSpecs[*model.PortForwardSpec](resources, v.Name) {

@@ -85,6 +85,7 @@ func TestExternal(t *testing.T) {
 		{"SharedGatewayAddress", runAtFullLevel(w.testSharedGatewayAddress)},
 		{"SharedAddresses", runInLongMode(w.testSharedAddresses)},
 		{"SessionAffinity", runAtFullLevel(w.testSessionAffinity)},
+		{"BackendGroup", runAtFullLevel(w.testBackendGroup)},
 		{"Failover", runAtFullLevel(w.testFailover)},
 	})
 }

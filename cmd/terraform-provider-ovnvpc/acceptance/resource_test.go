@@ -215,6 +215,28 @@ func TestReplacedAttachmentKeepsItsWeakReferences(t *testing.T) {
 	require.NotContains(t, i.export(), model.VPCID("shop"))
 }
 
+// The members of a backend group change the load balancer's probe sources, also in the middle of a run.
+func TestBackendGroupCausesNoDifference(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newPublicInstallation(t)
+	w := i.newWorkspace()
+	network := withBlocks(t, publicVPC, block(`security_group "pool"`, `rule { protocol = "tcp" }`))
+	member := func(name, tier string) string {
+		return attachment(name, fmt.Sprintf("tier = %q", tier), `security_groups = ["pool"]`)
+	}
+	w.apply(network + member("a", "web") + loadBalancer(`backend_group = "pool"`, "health_check {}"))
+
+	i.cli("", "create", "attachment", "shop/job", "--set=tier=db", "--set=securityGroups=pool")
+	w.requireEmptyPlan()
+	i.cli("", "delete", "attachment", "shop/job", "--yes")
+
+	w.apply(network + member("b", "db") +
+		loadBalancer(`backend_group = "pool"`, "health_check { interval = 9 }", "depends_on = [ovnvpc_attachment.b]"))
+	require.Len(t, readSpec[*model.LoadBalancerSpec](i, model.KindLoadBalancer, "www").HealthCheck.Sources, 1)
+	w.expect(0, "destroy", "-auto-approve")
+}
+
 func TestBackendByNameReturnsInSecondApply(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()

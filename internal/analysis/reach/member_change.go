@@ -34,12 +34,7 @@ func (p *Policy) FindCounterparts(expectation *model.Resource, addresses []netip
 	texts := [2]string{Source: spec.From, Destination: spec.To}
 	var ends [2][]*endpoint
 	for role, text := range texts {
-		// A name such as "db" does not parse. It gives the zero address, which matches no route.
-		addr, _ := netip.ParseAddr(text)
-		if entry, _ := p.table.Lookup(addr); entry.Type == model.RoutePeer && !p.mayBeForged(addr, Role(role)) {
-			continue // no guest of this VPC is at this end, and resolving it would load the peer's policy
-		}
-		ends[role] = p.resolveEndpoint(text, Role(role)).listAll()
+		ends[role] = p.resolveLocalEnd(text, Role(role))
 	}
 
 	// If one end has one of the addresses, collect the groups and tiers at the other end.
@@ -52,6 +47,22 @@ func (p *Policy) FindCounterparts(expectation *model.Resource, addresses []netip
 		counterparts = append(counterparts, p.listGroupsAndTiers(texts[other], ends[other])...)
 	}
 	return counterparts, isInvolved
+}
+
+// FindClients returns the security groups and tiers whose members matter at the source of an expectation.
+func (p *Policy) FindClients(expectation *model.Resource) []model.ID {
+	from := expectation.Spec.(*model.ExpectationSpec).From
+	return p.listGroupsAndTiers(from, p.resolveLocalEnd(from, Source))
+}
+
+// resolveLocalEnd returns the endpoints at one end of an expectation, or none if that end is in a peer.
+func (p *Policy) resolveLocalEnd(text string, role Role) []*endpoint {
+	// A name such as "db" does not parse. It gives the zero address, which matches no route.
+	addr, _ := netip.ParseAddr(text)
+	if entry, _ := p.table.Lookup(addr); entry.Type == model.RoutePeer && !p.mayBeForged(addr, role) {
+		return nil // no guest of this VPC is at this end, and resolving it would load the peer's policy
+	}
+	return p.resolveEndpoint(text, role).listAll()
 }
 
 // listGroupsAndTiers returns the security groups and tiers whose members matter at one end of an expectation.

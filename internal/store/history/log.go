@@ -89,7 +89,7 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 	// Fit the old structure to the present Runtime resources. For example, a load balancer must not get back
 	// a backend that has been deleted since.
 	for _, r := range model.Structure(state, l.VPC) {
-		state.Put(r.WithRuntimeValues(state))
+		state.Put(r.WithRuntimeValues(state, l.current.Get(r.ID())))
 		for _, ref := range r.Refs() {
 			if ref.Weak && state.Get(ref.To) == nil && r.RefersWeakly(ref.To) {
 				state.Put(state.Get(r.ID()).Detach(ref.To))

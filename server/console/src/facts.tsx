@@ -1,7 +1,7 @@
 // The most important fields of each kind. Tables show them as columns, and the details of a resource start with them.
 import { Fragment, type ReactNode } from "react";
 import { healthOf } from "./health";
-import { addressesOf, formatListeners, keyOf, nounOf, vpcOf, type Resource } from "./resources";
+import { addressesOf, formatListeners, keyOf, nounOf, vpcOf, type Resource, type ResourceOf } from "./resources";
 import { href, vpcHref } from "./route";
 import { Badge, Table } from "./ui";
 
@@ -32,6 +32,13 @@ const describeChassis = (name: string | undefined, note: string | undefined) =>
 function describeLiveness(status?: { chassisUnresponsive?: boolean; chassisUnverified?: boolean }) {
   if (status?.chassisUnresponsive) return "unresponsive";
   return status?.chassisUnverified ? "unverified" : undefined;
+}
+
+/** describeBackends returns the number of listed backends, the backend group, or both: "2 and group web". */
+function describeBackends({ spec }: ResourceOf<"LoadBalancer">) {
+  const listed = spec.backends?.length ?? 0;
+  if (!spec.backendGroup) return listed;
+  return listed > 0 ? `${listed} and group ${spec.backendGroup}` : `group ${spec.backendGroup}`;
 }
 
 function listFacts(r: Resource): Facts {
@@ -83,7 +90,7 @@ function listFacts(r: Resource): Facts {
         Address: addresses,
         Scheme: r.spec.scheme,
         Listeners: formatListeners(r),
-        Backends: r.spec.backends?.length ?? 0,
+        Backends: describeBackends(r),
       };
     case "Route": {
       const nextHops = r.spec.nextHops?.map((hop) => hop.attachment ?? hop.virtualIP).join(", ");

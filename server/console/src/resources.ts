@@ -50,9 +50,14 @@ export class Inventory {
 export const keyOfPeer = (inventory: Inventory, vpc: string) =>
   `Peering/${inventory.list("Peering").find((r) => r.spec.peer === vpc)?.metadata.name}`;
 
+/** isBackend reports whether a load balancer lists an attachment, or has it through its backend group. */
+export const isBackend = ({ spec }: ResourceOf<"LoadBalancer">, attachment: ResourceOf<"Attachment">) =>
+  (spec.backends ?? []).includes(attachment.metadata.name) ||
+  (attachment.spec.securityGroups ?? []).some((group) => group === spec.backendGroup);
+
 /** listBackendTiers returns the names of the tiers that contain the backends of a load balancer. */
 export const listBackendTiers = (inventory: Inventory, balancer: ResourceOf<"LoadBalancer">) =>
-  (balancer.spec.backends ?? []).flatMap((name) => inventory.find("Attachment", name)?.spec.tier ?? []);
+  inventory.list("Attachment").flatMap((attachment) => (isBackend(balancer, attachment) ? attachment.spec.tier : []));
 
 /** formatListeners returns the ports of a load balancer with consecutive ports as a range: "tcp 80, 1024-1073; udp 53". */
 export function formatListeners({ spec }: ResourceOf<"LoadBalancer">) {

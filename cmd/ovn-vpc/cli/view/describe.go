@@ -96,9 +96,12 @@ func (p *Printer) Describe(o api.Object, candidates []api.Object) {
 	}
 }
 
-// findReferrers returns the candidates that refer to a resource.
+// findReferrers returns the candidates that refer to a resource, or that have it as a backend.
 func findReferrers(o api.Object, candidates []api.Object) []api.Object {
 	return slices.DeleteFunc(slices.Clone(candidates), func(candidate api.Object) bool {
+		if balancer, ok := candidate.Resource.Spec.(*model.LoadBalancerSpec); ok && o.Resource.Kind == model.KindAttachment {
+			return !balancer.HasBackend(o.Resource)
+		}
 		return !slices.ContainsFunc(candidate.Resource.Refs(), func(ref model.Ref) bool { return ref.To == o.Resource.ID() })
 	})
 }

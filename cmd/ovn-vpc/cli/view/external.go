@@ -223,6 +223,9 @@ func formatGatewayRoute(route model.GatewayRoute) string {
 
 func (p *Printer) describeLoadBalancer(props properties, o api.Object, spec *model.LoadBalancerSpec) {
 	props.addColumns(o)
+	if spec.BackendGroup != "" {
+		props.add("Backend group", spec.BackendGroup)
+	}
 	if h := spec.HealthCheck; h == nil {
 		props.add("Health check", "off")
 	} else {

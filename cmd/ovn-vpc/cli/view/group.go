@@ -38,6 +38,10 @@ func (p *Printer) describeSecurityGroup(props properties, o api.Object, spec *mo
 
 	props.addColumns(o)
 	props.add("Used by groups", joinFunc(groups, func(group api.Object) string { return group.Resource.Metadata.Name }))
+	balancers := slices.DeleteFunc(slices.Clone(referrers), func(r api.Object) bool { return r.Resource.Kind != model.KindLoadBalancer })
+	if len(balancers) > 0 {
+		props.add("Backend group of", joinFunc(balancers, func(balancer api.Object) string { return balancer.Resource.Metadata.Name }))
+	}
 	p.printTable("", props)
 
 	if len(spec.Rules) > 0 {

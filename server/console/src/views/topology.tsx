@@ -12,6 +12,7 @@ import { useExternalNetwork, useExternalNetworks } from "../networks";
 import {
   addressesOf,
   endpointOf,
+  isBackend,
   keyOf,
   nounOf,
   search,
@@ -303,8 +304,7 @@ function AppliedRules({ inventory, resource: r }: { inventory: Inventory; resour
 function Members({ inventory, resource: r }: { inventory: Inventory; resource: Resource }) {
   const [filter, setFilter] = useState("");
   const members = inventory.all.filter((member) => {
-    if (member.kind === "Attachment" && r.kind === "LoadBalancer")
-      return r.spec.backends?.includes(member.metadata.name);
+    if (member.kind === "Attachment" && r.kind === "LoadBalancer") return isBackend(r, member);
     if (member.kind === "Attachment" && r.kind === "SecurityGroup")
       return member.spec.securityGroups?.includes(r.metadata.name);
     if (r.kind === "FloatingIP") return "floatingIP" in member.spec && member.spec.floatingIP === r.metadata.name;

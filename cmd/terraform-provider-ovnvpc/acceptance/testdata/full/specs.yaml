@@ -355,6 +355,7 @@ spec:
   address: 192.0.2.30
   listeners: [{port: 443, targetPort: 8443}]
   backends: [vm]
+  backendGroup: web
   sessionAffinity: client-ip
   healthCheck:
     interval: 10

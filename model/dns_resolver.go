@@ -50,6 +50,7 @@ type DNSStatus struct {
 	Addresses              []netip.Addr `json:"addresses" doc:"Addresses at which guests reach the resolver."`
 	Forwarders             []netip.Addr `json:"forwarders,omitempty" doc:"Servers that get the queries for other names. Without any, those queries are refused."`
 	ChassisWithoutAgent    []string     `json:"chassisWithoutAgent,omitzero" doc:"Chassis that must answer guests, but on which no agent has announced its DNS service. Absent if the southbound database is not available."`
+	ChassisWithSilentAgent []string     `json:"chassisWithSilentAgent,omitempty" doc:"Chassis that must answer guests, and whose agent has announced its DNS service, but does not answer on its API."`
 	ChassisWithoutUpstream []string     `json:"chassisWithoutUpstream,omitempty" doc:"Chassis that must answer guests, and whose agent reports that none of the forwarders answers."`
 }
 

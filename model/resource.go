@@ -213,9 +213,9 @@ type OVNState struct {
 	Backends []BackendStatus // of a load balancer
 	// PlugError says why the agent cannot create an attachment's interface, or that the agent does not answer.
 	PlugError string
-	// ChassisWithoutAgent and ChassisWithoutUpstream list the chassis on which a VPC's resolver is impaired: no agent
-	// has announced its DNS service, or none of the upstream servers answers.
-	ChassisWithoutAgent, ChassisWithoutUpstream []string
+	// These list the chassis on which a VPC's resolver is impaired: no agent has announced its DNS service,
+	// the agent does not answer, or none of the upstream servers answers.
+	ChassisWithoutAgent, ChassisWithSilentAgent, ChassisWithoutUpstream []string
 }
 
 // statusReporter is a Spec whose kind has a status.

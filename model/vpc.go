@@ -214,6 +214,7 @@ func (s *VPCSpec) status(r *Resource, v View, state OVNState) any {
 			Addresses:              ResolverAddresses(),
 			Forwarders:             DNSForwarders(v, r.Scope()),
 			ChassisWithoutAgent:    state.ChassisWithoutAgent,
+			ChassisWithSilentAgent: state.ChassisWithSilentAgent,
 			ChassisWithoutUpstream: state.ChassisWithoutUpstream,
 		}
 	}

@@ -108,6 +108,7 @@ func expectedAccess() map[string][]accessCase {
 		"POST /v1/verify":                     {{"", vpc, viewers}, {"/v1/verify?vpc=other", vpc, append([]string{"admin-of-shop"}, globalViewers...)}},
 		"GET /v1/chassis":                     {{"", "", globalViewers}},
 		"GET /v1/capacity":                    {{"", "", globalViewers}},
+		"GET /v1/southbound":                  {{"", "", authenticated}},
 		"GET /v1/doctor":                      {{"", "", globalViewers}},
 		"GET /v1/drift":                       {{"", "", globalViewers}, {"/v1/drift?vpc=shop", "", viewers}},
 		"GET /v1/drift/summary":               {{"", "", authenticated}},

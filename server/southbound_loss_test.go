@@ -64,8 +64,11 @@ func checkSouthboundLoss(t *testing.T, lose func(*sandbox.Sandbox)) {
 		return status.State == model.AttachmentUnknown && status.Up != nil && *status.Up
 	}, servertest.Timeout, 10*time.Millisecond)
 	require.True(t, readStatus[model.LoadBalancerStatus](f, balancer).Backends[0].LosesConnections)
+	require.JSONEq(t, `{"state": "available"}`, f.request("GET", "/v1/southbound", "").text)
 
 	lose(f.sandbox)
+
+	assert.JSONEq(t, `{"state": "unavailable"}`, f.request("GET", "/v1/southbound", "").text)
 
 	attachment := readStatus[model.AttachmentStatus](f, bound)
 	assert.Equal(t, model.AttachmentUnknown, attachment.State)

@@ -46,6 +46,18 @@ func (s *Server) addStatusRoutes(routes *router) {
 		func(c *requestContext) (any, error) {
 			return doctor.Run(c, s.engine, doctor.Options{Credentials: s.listCredentials(), DriftPass: s.driftLoop.LastPass()}), nil
 		})
+
+	routes.add(route{
+		method: http.MethodGet, path: "/v1/southbound", id: "getSouthbound", tag: "status",
+		summary:     "Check that the southbound database answers",
+		description: "Every caller may ask, because the status of each VPC depends on that database. No probe is sent.",
+		responses:   responsesWith(schemaOf[api.SouthboundStatus](routes.doc), http.StatusOK),
+		problems:    problemStatuses(),
+		handle: func(c *requestContext) (*response, error) {
+			status := api.SouthboundStatus{State: s.engine.Prober().ReadSouthboundState(c)}
+			return &response{status: http.StatusOK, body: status}, nil
+		},
+	})
 }
 
 func (s *Server) listChassis(c *requestContext) (any, error) {

@@ -145,6 +145,9 @@ func (q *Query) ListChassis(bindings map[string]sbdb.Binding) []string {
 		names = append(names, findHost(binding))
 		names = append(names, binding.AdditionalChassis...)
 	}
+	for _, resolver := range q.resolvers {
+		names = append(names, resolver.listChassis(bindings)...)
+	}
 	return sortNames(names)
 }
 

@@ -16,6 +16,7 @@ func (s *Snapshot) StateOf(v model.View, r *model.Resource) model.OVNState {
 		if resolver := ResolverOf(v, r); resolver != nil {
 			return model.OVNState{
 				ChassisWithoutAgent:    s.ListChassisWithoutAgent(resolver),
+				ChassisWithSilentAgent: s.ListChassisWithSilentAgent(resolver),
 				ChassisWithoutUpstream: s.ListChassisWithoutUpstream(resolver),
 			}
 		}
@@ -125,6 +126,7 @@ func DescribeChassis(v model.View, chassis []sbdb.Chassis, owner string, livenes
 		s.Configs[c.Name] = c.Config
 		out := liveness.Describe(c)
 		out.Conditions = agents.ListConditions(c.Name)
+		out.AgentError = agents.Silent[c.Name]
 		for _, network := range networks {
 			spec := network.Spec.(*model.ExternalNetworkSpec)
 			if spec.DistributedFloatingIPs || slices.Contains(spec.Chassis, c.Name) {

@@ -19,9 +19,25 @@ type Chassis struct {
 	LastSeen       time.Time            `json:"lastSeen,omitzero" doc:"When the chassis applied that value, by its own clock."`
 	Uplinks        []model.UplinkStatus `json:"uplinks,omitempty" doc:"State of each external network that names the chassis or has distributed floating IPs."`
 	Conditions     []Condition          `json:"conditions,omitempty" doc:"What the agents report about the chassis. Absent if none can be asked."`
+	AgentError     string               `json:"agentError,omitempty" doc:"Why the agent of the chassis gave no valid answer. Absent if it answers, or cannot be asked."`
 	// Config is the other_config column of the chassis. A server does not send it.
 	Config map[string]string `json:"-"`
 }
+
+// SouthboundStatus says whether a server can read the southbound database.
+type SouthboundStatus struct {
+	State SouthboundState `json:"state" enum:"available,unavailable,unconfigured" doc:"While the database is unavailable, the states of resources are unknown. It is unconfigured if the server runs without --sb."`
+}
+
+// SouthboundState is whether the southbound database answers.
+type SouthboundState string
+
+// The values of SouthboundState.
+const (
+	SouthboundAvailable    SouthboundState = "available"
+	SouthboundUnavailable  SouthboundState = "unavailable"
+	SouthboundUnconfigured SouthboundState = "unconfigured"
+)
 
 // Encap is a tunnel endpoint of a chassis.
 type Encap struct {

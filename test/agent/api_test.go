@@ -94,6 +94,7 @@ func TestAPI(t *testing.T) {
 	t.Log("a frozen and a stopped agent")
 	require.NoError(t, agent.cmd.Process.Signal(syscall.SIGSTOP))
 	waitForOutput(cli(describe, client), silent+": no answer from https://198.18.0.2:9477 within 2s")
+	waitForOutput(cli("describe vpc shop", client), "the agent does not answer on hv1, so guests may get no answers there")
 	agent.kill(t)
 	require.Contains(t, waitForOutput(cli("doctor", client), silent), "does not answer, so the DNS queries of")
 	waitForOutput(metrics, `ovn_vpc_chassis_agent_answering{chassis="hv1"} 0`)

@@ -9,11 +9,29 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/internal/progress"
 	"github.com/ovn-vpc/ovn-vpc/internal/sleep"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
 // southboundPollInterval separates the reads of a southbound database that is behind ovn-northd,
 // such as a relay or a database that is being rebuilt.
 const southboundPollInterval = 100 * time.Millisecond
+
+// ReadSouthboundState reports whether the southbound database answers a read in time. It sends no probe.
+func (p *Prober) ReadSouthboundState(ctx context.Context) api.SouthboundState {
+	if p.SB == nil && p.HasLostSB {
+		return api.SouthboundUnavailable
+	}
+	if p.SB == nil {
+		return api.SouthboundUnconfigured
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, southboundTimeout)
+	defer cancel()
+	if _, _, err := p.SB.ReadCfg(ctx); err != nil {
+		return api.SouthboundUnavailable
+	}
+	return api.SouthboundAvailable
+}
 
 // CheckSouthbound reports whether the southbound database reflects all changes that were committed
 // before the call. p.SB must not be nil.

@@ -150,6 +150,9 @@ func describeResolver(props *properties, spec *model.VPCSpec, status *model.DNSS
 		props.add("DNS agents", "missing on "+strings.Join(missing, ",")+", so guests get no answers there")
 	}
 
+	if silent := status.ChassisWithSilentAgent; len(silent) > 0 {
+		props.add("DNS problem", "the agent does not answer on "+strings.Join(silent, ",")+", so guests may get no answers there")
+	}
 	if failing := status.ChassisWithoutUpstream; len(failing) > 0 {
 		props.add("DNS problem", "no upstream server answers "+strings.Join(failing, ",")+", so guests there cannot resolve other names")
 	}

@@ -48,6 +48,9 @@ func (p *Printer) PrintChassis(all []api.Chassis, wide, headers bool) {
 		if !wide && c.Reason != "" {
 			p.Noticef("warning: chassis %s: %s", quoteIfNeeded(c.Name), c.Reason)
 		}
+		if c.AgentError != "" {
+			p.Noticef("warning: chassis %s: the agent does not answer: %s", quoteIfNeeded(c.Name), c.AgentError)
+		}
 		for _, uplink := range c.Uplinks {
 			if uplink.State == model.PathDown || uplink.Cause.LacksAgent() {
 				p.Noticef("warning: external network %s: %s", uplink.Network, uplink.Reason)

@@ -64,6 +64,38 @@ func TestDriftReportWritesNothing(t *testing.T) {
 	require.NotContains(t, f.request("GET", "/metrics", "").text, `{vpc="shop"}`)
 }
 
+func TestDriftSummaryNamesWhatAffectsEachVPC(t *testing.T) {
+	s := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
+	f := startServer(t, s, server.Options{Insecure: true, Drift: api.DriftModeReport, DriftInterval: time.Millisecond})
+	f.createShop()
+	for _, put := range [][2]string{
+		{"externalnetworks/public", `{"physicalNetwork": "a", "cidrs": ["203.0.113.0/24"], "pools": ["203.0.113.10-203.0.113.20"], "chassis": ["hv1"]}`},
+		{"externalnetworks/other", `{"physicalNetwork": "b", "cidrs": ["192.0.2.0/24"], "chassis": ["hv1"]}`},
+		{"vpcs/online", `{"cidrs": ["10.9.0.0/16"]}`},
+		{"vpcs/online/gateways/internet", `{"network": "public"}`},
+	} {
+		f.request("PUT", "/v1/"+put[0], `{"spec": `+put[1]+`}`).requireStatus(http.StatusCreated)
+	}
+
+	_, err := s.NBCtl(t.Context(), "lsp-del", "external.public/localnet", "--", "lsp-del", "external.other/localnet",
+		"--", "acl-add", "shop/web", "to-lport", "31000", "tcp", "allow")
+	require.NoError(t, err)
+
+	summary := f.awaitDriftPass()
+	require.True(t, summary.Shared.AffectsTraffic)
+	require.Equal(t, []api.DriftStatus{
+		{VPC: "online", CheckedAt: summary.VPCs[0].CheckedAt, SharedDrift: []string{"ExternalNetwork public"}},
+		{VPC: "shop", CheckedAt: summary.VPCs[1].CheckedAt, AffectsTraffic: true},
+	}, summary.VPCs)
+
+	var report api.DriftReport
+	f.request("GET", "/v1/drift?vpc=shop", "").requireStatus(http.StatusOK).decodeInto(&report)
+	require.True(t, report.Notes[0].AffectsTraffic)
+
+	f.request("POST", "/v1/drift/repair", "").requireStatus(http.StatusOK)
+	require.Empty(t, f.awaitDriftPass().VPCs[0].SharedDrift)
+}
+
 func TestTwoServersRepairOnce(t *testing.T) {
 	s := labtest.NewTestSandbox(t, sandbox.Options{NoNorthd: true})
 	writer := serveInsecure(t, s)

@@ -40,6 +40,8 @@ type ScopeResult struct {
 	Findings, Notes []api.DriftFinding
 	// NeedsRepair is set if rows or claims differ from the records, or if something would block a repair.
 	NeedsRepair bool
+	// SharedRefs lists the resources of model.SharedScope to which the scope refers. Their drift concerns the scope too.
+	SharedRefs []model.ID
 }
 
 // Detect compares rows with records in the request's scopes. The snapshot must be full.
@@ -99,6 +101,7 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 			Findings:    slices.Clone(d.Report.Findings[firstFinding:]),
 			Notes:       slices.Clone(d.Report.Notes[firstNote:]),
 			NeedsRepair: len(c.Differences) > 0 || c.Blocked != nil,
+			SharedRefs:  listSharedRefs(snap.Graph, c.Scope),
 		}
 		return nil
 	})
@@ -108,6 +111,23 @@ func detect(ctx context.Context, db nbdb.Database, snap *store.Snapshot, r plan.
 
 	d.Repair = repair
 	return &d.Result, nil
+}
+
+// listSharedRefs returns the sorted resources of model.SharedScope to which the resources of a VPC refer.
+func listSharedRefs(g *model.Graph, scope string) []model.ID {
+	if scope == model.SharedScope {
+		return nil
+	}
+
+	shared := map[model.ID]bool{}
+	for _, r := range g.InScope(scope) {
+		for _, ref := range r.Refs() {
+			if ref.To.Scope() == model.SharedScope {
+				shared[ref.To] = true
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Keys(shared), model.CompareIDs)
 }
 
 // detector collects the Result, from the comparison of one scope after the other.
@@ -122,6 +142,7 @@ func (d *detector) add(f api.DriftFinding) {
 }
 
 func (d *detector) addFinding(f api.DriftFinding, canAffectTraffic bool) {
+	f.AffectsTraffic = canAffectTraffic
 	d.Report.Findings = append(d.Report.Findings, f)
 	if canAffectTraffic {
 		d.addTraffic(f)
@@ -129,6 +150,7 @@ func (d *detector) addFinding(f api.DriftFinding, canAffectTraffic bool) {
 }
 
 func (d *detector) addNote(f api.DriftFinding, canAffectTraffic bool) {
+	f.AffectsTraffic = canAffectTraffic
 	d.Report.Notes = append(d.Report.Notes, f)
 	if canAffectTraffic {
 		d.addTraffic(f)

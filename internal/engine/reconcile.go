@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 )
 
@@ -18,8 +19,10 @@ type ScopeDrift struct {
 	Found, Remaining []api.DriftFinding
 	// Repaired is set if this call committed a repair. It is not set if another process was first.
 	Repaired bool
-	// AffectsTraffic is set if a remaining finding or note can change which packets pass.
-	AffectsTraffic bool
+	// Traffic lists the remaining findings and notes that can change which packets pass.
+	Traffic []api.DriftFinding
+	// SharedRefs lists the resources of model.SharedScope to which the scope refers.
+	SharedRefs []model.ID
 	// NeedsRepair is set by CheckDriftBatch if ReconcileScope would try a repair, or report why it cannot.
 	NeedsRepair bool
 }
@@ -46,10 +49,11 @@ func (e *Engine) CheckDriftBatch(ctx context.Context, batch DriftBatch) (map[str
 	for _, scope := range batch.Scopes {
 		own := found.Scopes[scope]
 		results[scope] = &ScopeDrift{
-			Found:          own.Findings,
-			Remaining:      own.Findings,
-			AffectsTraffic: len(found.Traffic[scope]) > 0,
-			NeedsRepair:    own.NeedsRepair,
+			Found:       own.Findings,
+			Remaining:   own.Findings,
+			Traffic:     found.Traffic[scope],
+			SharedRefs:  own.SharedRefs,
+			NeedsRepair: own.NeedsRepair,
 		}
 	}
 	return results, nil
@@ -65,7 +69,12 @@ func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory,
 		return nil, err
 	}
 
-	result := &ScopeDrift{Found: before.Report.Findings, Remaining: before.Report.Findings, AffectsTraffic: len(before.Traffic) > 0}
+	result := &ScopeDrift{
+		Found:      before.Report.Findings,
+		Remaining:  before.Report.Findings,
+		Traffic:    before.Traffic[scope],
+		SharedRefs: before.Scopes[scope].SharedRefs,
+	}
 	if !repair || len(result.Found) == 0 {
 		return result, nil
 	}
@@ -83,6 +92,6 @@ func (e *Engine) ReconcileScope(ctx context.Context, inventory *store.Inventory,
 		return result, cmp.Or(repairErr, err)
 	}
 	result.Remaining = after.Report.Findings
-	result.AffectsTraffic = len(after.Traffic) > 0
+	result.Traffic = after.Traffic[scope]
 	return result, cmp.Or(repairErr, after.Blocked)
 }

@@ -29,6 +29,8 @@ type DriftFinding struct {
 	Problem  string             `json:"problem" doc:"Description of the difference."`
 	Columns  []txn.ColumnChange `json:"columns,omitempty" doc:"The columns that differ."`
 	Fix      string             `json:"fix,omitempty" doc:"Suggested fix. Only the reports of verify and trace have it."`
+
+	AffectsTraffic bool `json:"affectsTraffic,omitempty" doc:"True if the difference or the unmanaged row can change which packets pass."`
 }
 
 // Summary returns the resource, the row and the problem on one line.

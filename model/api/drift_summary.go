@@ -27,4 +27,7 @@ type DriftStatus struct {
 	Findings  int       `json:"findings" doc:"Number of findings at checkedAt, after any repair."`
 	CheckedAt time.Time `json:"checkedAt,omitzero" doc:"When the rows were last compared. Absent if that has never succeeded."`
 	Error     string    `json:"error,omitempty" doc:"Why the latest check or repair failed."`
+
+	AffectsTraffic bool     `json:"affectsTraffic,omitempty" doc:"True if a finding or an unmanaged row can change which packets pass."`
+	SharedDrift    []string `json:"sharedDrift,omitempty" doc:"The resources outside the VPC that it uses, such as ExternalNetwork public, whose drift can change which packets pass."`
 }

@@ -72,6 +72,7 @@ type Loop struct {
 
 	mu          sync.Mutex
 	scopes      map[string]scopeState // by VPC; "" is for the Shared resources
+	sharedDrift map[string]bool       // the Shared resources whose drift can change which packets pass, as findings name them
 	passErr     error                 // why the last pass ended early, or nil
 	completedAt time.Time
 	duration    time.Duration // of the last completed pass
@@ -87,7 +88,8 @@ type scopeState struct {
 	err       error
 	repairs   int
 
-	affectsTraffic bool // the remaining drift can change which packets pass
+	affectsTraffic bool       // the remaining drift can change which packets pass
+	sharedRefs     []model.ID // the Shared resources that the VPC uses
 }
 
 // New returns a loop that has no results yet.
@@ -255,8 +257,16 @@ func (l *Loop) recordResult(scope string, result *engine.ScopeDrift) {
 	state.findings = len(result.Remaining)
 	state.digest = digestOf(result.Remaining)
 	state.checkedAt = l.opts.Now()
-	state.affectsTraffic = result.AffectsTraffic
+	state.affectsTraffic = len(result.Traffic) > 0
+	state.sharedRefs = result.SharedRefs
 	l.scopes[scope] = state
+
+	if scope == model.SharedScope {
+		l.sharedDrift = map[string]bool{}
+		for _, f := range result.Traffic {
+			l.sharedDrift[f.Resource] = true
+		}
+	}
 }
 
 // digestOf does not depend on the order of the findings.
@@ -302,7 +312,14 @@ func (l *Loop) Summary(caller auth.Principal) api.DriftSummary {
 		VPCs: []api.DriftStatus{}}
 	for _, scope := range slices.Sorted(maps.Keys(l.scopes)) {
 		state := l.scopes[scope]
-		status := api.DriftStatus{VPC: scope, Findings: state.findings, CheckedAt: state.checkedAt.UTC(), Error: describeError(state.err, caller)}
+		status := api.DriftStatus{
+			VPC:            scope,
+			Findings:       state.findings,
+			CheckedAt:      state.checkedAt.UTC(),
+			Error:          describeError(state.err, caller),
+			AffectsTraffic: state.affectsTraffic,
+			SharedDrift:    l.listSharedDrift(state),
+		}
 		if scope == model.SharedScope && caller.HasGlobalRole(auth.Viewer) {
 			summary.Shared = &status
 		} else if scope != model.SharedScope && caller.CanView(scope) {
@@ -310,6 +327,17 @@ func (l *Loop) Summary(caller auth.Principal) api.DriftSummary {
 		}
 	}
 	return summary
+}
+
+// listSharedDrift returns the drifted Shared resources that a VPC uses. A tenant may learn these names, because the VPC's
+// specs have them, but not the findings, which can name other VPCs. The caller must hold l.mu.
+func (l *Loop) listSharedDrift(state scopeState) (names []string) {
+	for _, id := range state.sharedRefs {
+		if l.sharedDrift[id.String()] {
+			names = append(names, id.String())
+		}
+	}
+	return names
 }
 
 // LastPass returns the latest results of all VPCs, for doctor. It does not access the database.

@@ -189,7 +189,7 @@ func TestSummaryHidesOtherVPCs(t *testing.T) {
 }
 
 func TestLastPassIsUsableOnlyIfComplete(t *testing.T) {
-	noted := func() (*engine.ScopeDrift, error) { return &engine.ScopeDrift{AffectsTraffic: true}, nil }
+	noted := func() (*engine.ScopeDrift, error) { return &engine.ScopeDrift{Traffic: []api.DriftFinding{{}}}, nil }
 	f := newFixture(t, map[string]check{"clean": finding(), "drifted": finding("x"), "failing": failing(errors.New("x")), "noted": noted})
 	require.Contains(t, f.LastPass().Unusable, "first pass")
 

@@ -15,10 +15,14 @@ import (
 //	web, 10.0.1.   a part of a name, an IP address, a CIDR or a MAC address
 //	10.0.1.0/24    the resources with an address or a CIDR that overlaps that prefix
 //	shop/web       either of those, in one VPC
+//	tier/web       either of those, of one kind, as in a trace
+//	10.0.1.7:443   that address, as in a trace
 //
 // Inside one VPC, the console filters by text alone, and without a request.
 type Search struct {
-	vpc    string
+	// qualifiers are the words before the slashes. Each must be the VPC or the kind of a resource.
+	qualifiers []string
+
 	text   string
 	prefix netip.Prefix
 }
@@ -32,20 +36,27 @@ func ParseSearch(text string) Search {
 	if address, err := ParseAddress(text); err == nil {
 		return Search{text: address}
 	}
+	if socket, err := netip.ParseAddrPort(text); err == nil {
+		return ParseSearch(socket.Addr().String())
+	}
 
-	vpc, rest, hasVPC := strings.Cut(text, "/")
-	if !hasVPC {
+	qualifier, rest, isQualified := strings.Cut(text, "/")
+	if !isQualified {
 		return Search{text: text}
 	}
 	search := ParseSearch(rest)
-	search.vpc = vpc
+	if qualifier != "" {
+		search.qualifiers = append(search.qualifiers, qualifier)
+	}
 	return search
 }
 
 // Matches reports whether the search finds a resource.
 func (s Search) Matches(r *model.Resource) bool {
-	if s.vpc != "" && r.Scope() != s.vpc {
-		return false
+	for _, qualifier := range s.qualifiers {
+		if qualifier != r.Scope() && !strings.EqualFold(qualifier, string(r.Kind)) {
+			return false
+		}
 	}
 	if !s.prefix.IsValid() && strings.Contains(r.Metadata.Name, s.text) {
 		return true

@@ -22,18 +22,22 @@ func TestSearchFindsWhatPeopleType(t *testing.T) {
 	require.Empty(t, diags)
 
 	for text, want := range map[string][]string{
-		"":                  {"web", "web-1", "web-2"},
-		" WEB- ":            {"web-1", "web-2"},
-		"shop/web-1":        {"web-1"},
-		"bank/":             {"web-2"},
-		"10.0.1.254":        {"web"},
-		".11":               {"web-1", "web-2"},
-		"10.0.1.0/24":       {"web", "web-1"},
-		"10.0.1.9/28":       {"web", "web-1"},
-		"bank/10.0.0.0/8":   {"web-2"},
-		"FD00:0::000B":      {"web-1"},
-		"02-00-00-00-00-0B": {"web-1"},
-		"nosuch":            nil,
+		"":                    {"web", "web-1", "web-2"},
+		" WEB- ":              {"web-1", "web-2"},
+		"shop/web-1":          {"web-1"},
+		"Tier/web":            {"web"},
+		"bank/attachment/web": {"web-2"},
+		"10.0.1.11:443":       {"web-1"},
+		"[fd00::b]:443":       {"web-1"},
+		"bank/":               {"web-2"},
+		"10.0.1.254":          {"web"},
+		".11":                 {"web-1", "web-2"},
+		"10.0.1.0/24":         {"web", "web-1"},
+		"10.0.1.9/28":         {"web", "web-1"},
+		"bank/10.0.0.0/8":     {"web-2"},
+		"FD00:0::000B":        {"web-1"},
+		"02-00-00-00-00-0B":   {"web-1"},
+		"nosuch":              nil,
 	} {
 		var found []string
 		for _, r := range set.Resources {

@@ -107,14 +107,25 @@ scenario("an open list of drops follows a change of the rules", "#/vpcs/shop/top
   await see(row(page, "app-2"), "before a change");
 });
 
-scenario("old statuses are not live", "#/vpcs/monitoring/topology", async (page) => {
+scenario("old statuses are not live, and stay red", "#/vpcs/shop/topology", async (page) => {
   await page.clock.install(); // before the page starts its timers
   await page.reload();
   await see(page.locator(".tabs"), "live");
   await page.route("**/v1/resources?*", (route) => route.fulfill({ status: 503 }));
   await page.waitForResponse((response) => response.status() === 503);
-  await page.clock.setSystemTime(Date.now() + 60_000);
+
+  // As after a server that hung, the stream times out and starts again.
+  await Promise.all([page.waitForResponse("**/v1/watch?*"), page.clock.fastForward(48_000)]);
   await see(page.locator(".tabs"), "as of");
+  assert.equal(await card(page, "Gateway internet").locator(".badge.bad").innerText(), "down");
+
+  await page.unroute("**/v1/resources?*");
+  await link(page, "Overview").click();
+  await see(row(page, "The online shop"), "1 gateway down");
+  await page.route("**/v1/resources?*", (route) => route.fulfill({ status: 503 }));
+  await page.clock.fastForward(5000);
+  await see(row(page, "The online shop"), /^unknown$/);
+  await see(row(page, "The online shop").locator(".badge.bad"), "1 gateway down");
 });
 
 scenario("connections do not return when the recording starts again", "#/vpcs/shop/topology", async (page) => {
@@ -252,6 +263,7 @@ scenario("search finds what people type, and stays current", "#/vpcs/shop/histor
   const searches = [
     ["10.10.3.1", section(page, "Tiers"), "10.10.3.0/28"], // the router
     ["10.20.1.0/28", section(page, "Attachments"), "prometheus"],
+    ["tier/db", section(page, "Tiers"), "10.10.3.0/28"],
     ["Shop/Web-3", section(page, "Attachments"), "10.10.1.13"],
   ];
   for (const [text, table, found] of searches) {
@@ -269,6 +281,8 @@ scenario("search finds what people type, and stays current", "#/vpcs/shop/histor
   await see(page, "The online shop");
   await open(page, "vpcs/shop/trace?from=App-1&to=DB-1&traffic=TCP/5432");
   await see(diagram(page), "allow: ACL db, rule 10");
+  await open(page, "vpcs/shop/trace?from=Shop/Web-1&to=0A-58-0A-0A-03-0B&traffic=5432");
+  await see(details(page), "web-1 (10.10.1.11) to db-1");
 });
 
 scenario("what is selected is on the screen", "#/vpcs/shop/topology", async (page) => {
@@ -298,6 +312,13 @@ scenario("what is selected is on the screen", "#/vpcs/shop/topology", async (pag
   await page.setViewportSize({ width: 400, height: 720 });
   await diagram(page).getByText("bastion", { exact: true }).last().click();
   await seeOnScreen(details(page).getByRole("heading").first());
+
+  await link(page, "Drops").click();
+  await seeOnScreen(page.locator("tbody").getByText("deny", { exact: true }));
+  await seeOnScreen(link(page, "ACL app, ingress default"));
+  await link(page, "Overview").click();
+  await seeOnScreen(row(page, "The online shop").getByText("1 gateway down"));
+  await seeOnScreen(row(page, "The online shop").getByText("in sync"));
 });
 
 scenario("a long list of addresses takes a few lines, and is complete", "#/plan", async (page) => {

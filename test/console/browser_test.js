@@ -1,5 +1,8 @@
 // Drives the console in headless Chromium. Run it with "OVN_VPC_TEST_FULL=1 go test ./test/console".
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { symlinkSync } from "node:fs";
+import { createServer } from "node:net";
 import { test } from "node:test";
 import { findViolations } from "./accessibility.js";
 import { apply, cli, createToken, launchBrowser, resource, run, Server, signIn, withPage } from "./fixture.js";
@@ -9,6 +12,7 @@ cli("apply", "-f", "../../hack/console/vpcs.yaml", "--wait=sb");
 const tokens = {
   all: createToken("all", "*"),
   tenant: createToken("tenant", "monitoring"),
+  shop: createToken("shop", "shop"),
   none: createToken("none", "other"),
 };
 const browser = await launchBrowser(); // first, so that a failure leaves no server behind
@@ -198,7 +202,7 @@ scenario("search covers all VPCs", "#/search", async (page) => {
 scenario("search and selection work with the keyboard", "#/vpcs/shop/topology", async (page) => {
   await card(page, "Tier db").waitFor();
   await page.keyboard.press("/");
-  for (const text of ["app-2", "10.10.2.12", "0A-58-0A-0A-02-0C"]) {
+  for (const text of ["app-2", "attachment/app-2", "10.10.2.12:80", "10.10.2.12", "0A-58-0A-0A-02-0C"]) {
     await page.keyboard.press("Control+a");
     await page.keyboard.type(text);
     await see(details(page), "1 result");
@@ -660,7 +664,30 @@ scenario("topology and plan say that they cannot read connections", "#/vpcs/shop
   cli("patch", "vpc", "shop", "--set", "logConnections=false");
 });
 
-// This also restores the southbound database.
+scenario(
+  "every page of a tenant has a banner while the southbound database is down",
+  "#/vpcs/monitoring/topology",
+  async (page) => {
+    const socket = `${process.env.WORK_DIR}/sb`; // it does not exist yet
+    await server.kill();
+    await server.start(`--sb=unix:${socket}`);
+    const banner = page.locator(".banner", { hasText: "The southbound database is not available." });
+    await banner.waitFor();
+    await see(page.locator(".tabs .badge.bad"), "states unknown");
+    for (const name of ["Overview", "Search", "Plan"]) {
+      await link(page, name).click();
+      await page.locator("[aria-current=page]", { hasText: name }).waitFor();
+      assert.ok(await banner.isVisible(), name);
+    }
+
+    symlinkSync(process.env.OVN_SB_DB.replace("unix:", ""), socket);
+    await page.goto(`${server.url}/#/vpcs/monitoring/topology`);
+    await see(page.locator(".tabs"), "live");
+    assert.equal(await banner.count(), 0);
+  },
+  tokens.tenant,
+);
+
 scenario("console recovers from a server restart", "#/vpcs/shop/topology", async (page) => {
   await card(page, "Tier cache").waitFor();
   await server.kill();
@@ -691,6 +718,8 @@ scenario(
     await see(page, 'Forbidden: the role viewer is required in VPC "shop"');
 
     await page.getByRole("button", { name: "Sign out" }).click();
+    await page.getByLabel("API token").waitFor();
+    assert.equal(page.url(), `${server.url}/#/`);
     await signIn(page, "ovt_wrong");
     await see(page, "The server rejected the token.");
     await signIn(page, tokens.none);
@@ -825,6 +854,7 @@ scenario("a chassis lists its guests", "#/vpcs/shop/topology?select=Attachment/w
 
   await page.getByRole("button", { name: "Sign out" }).click();
   await signIn(page, tokens.tenant);
+  await page.goto(`${server.url}/#/chassis?name=hv9`);
   await see(page, "This page shows only your VPCs.");
   await see(row(page, "prometheus"), "10.20.1.11");
   await seeCount(page.locator("tbody tr"), 1);
@@ -837,6 +867,31 @@ scenario("topology follows the server's drift checks", "#/vpcs/shop/topology", a
   await page.reload();
   await link(page, /^Drift \d+$/).waitFor();
   cli("drift", "--repair", "--vpc", "shop");
+  await link(page, "Drift 1").waitFor(); // the unmanaged row, which opens the tier
+  await see(card(page, "Tier app"), "drift");
+
+  // With this many VPCs, the overview relies on the server's checks.
+  const spares = Array.from({ length: 9 }, (_, i) => resource("VPC", { name: `a${i}` }, { cidrs: ["10.9.0.0/16"] }));
+  apply(spares);
+  run("ovn-nbctl", ["lsp-del", "external.public/localnet"]);
+  await link(page, "Overview").click();
+  const first = page.locator("tbody tr").first();
+  await see(first.locator(".badge.bad"), "affects traffic");
+  await see(first.locator(".badge.bad"), "drift in ExternalNetwork public");
+  await see(page, /The shared resources.* had drift .* can affect traffic/);
+  await see(row(page, "a0"), "in sync");
+
+  run("ovn-nbctl", "acl-del shop/app to-lport 31000 tcp".split(" "));
+  await page.getByRole("button", { name: "Sign out" }).click();
+  await signIn(page, tokens.shop);
+  await link(page, "drift in ExternalNetwork public").click();
+  await see(page, "This VPC uses ExternalNetwork public, which has drift");
+  assert.doesNotMatch(await page.innerText("main"), /No drift|localnet/);
+  await link(page, "Topology").click();
+  await see(card(page, "External network public"), "drift");
+  await see(row(section(page, "Problems"), "External network"), "drift");
+
+  cli("drift", "--repair");
   await link(page, "Drift").waitFor();
   await diagram(page).getByText("drift").waitFor({ state: "detached" });
   await server.kill();
@@ -914,7 +969,18 @@ scenario("every state has the words of get", "", async (page) => {
     "1 healthy, 1 unhealthy, 1 unknown",
     "pending",
   ]);
+
+  const hungAgent = createServer((socket) => socket.resume().on("error", () => {})).listen(0, "127.0.0.1");
+  await once(hungAgent.unref(), "listening");
+  const announcement = `ovn-vpc-agent=default:dns@http://127.0.0.1:${hungAgent.address().port}`;
+  sbctl(`set Chassis hv1 other_config:ovn-cms-options="${announcement}"`);
+  await link(page, "Topology").click();
+  await seeProblem(page, "states", "DNS agents silent", "does not answer on hv1");
+  await link(page, "Overview").click();
+  await see(row(page, "10.60.0.0/16").locator(".badge.bad"), "1 DNS agent silent");
+  await see(row(page, "geneve 192.0.2.1").locator(".badge.bad"), "agent: silent");
   sbctl("chassis-del hv1");
+  hungAgent.close();
   cli("delete", "vpc", "states", "--cascade", "--yes");
 });
 

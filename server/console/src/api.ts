@@ -62,12 +62,37 @@ export const queryClient = new QueryClient({
 const refreshMs = 5000;
 const maxRefreshMs = 300_000;
 
-/** pauseAfter returns the time until a request is repeated. A slow request must not keep the server busy. */
-export const pauseAfter = (durationMs: number) => Math.min(Math.max(10 * durationMs, refreshMs), maxRefreshMs);
+/**
+ * Pace sets the time between the repetitions of a request. A slow request must not keep the server busy.
+ * It takes two slow responses to lengthen the pause, because a single one may only have met a server that hung.
+ */
+export class Pace {
+  private latestMs = 0;
+  private previousMs = 0;
 
-/** The duration of the latest request for each key. */
-const durations = new Map<string, number>();
-queryClient.getQueryCache().subscribe(({ type, query }) => type === "removed" && durations.delete(query.queryHash));
+  record(durationMs: number) {
+    this.previousMs = this.latestMs;
+    this.latestMs = durationMs;
+  }
+
+  /** restMs is the time that the server should have for other work. */
+  get restMs() {
+    return 10 * Math.min(this.latestMs, this.previousMs);
+  }
+
+  get intervalMs() {
+    return Math.min(Math.max(this.restMs, refreshMs), maxRefreshMs);
+  }
+}
+
+const paces = new Map<string, Pace>();
+queryClient.getQueryCache().subscribe(({ type, query }) => type === "removed" && paces.delete(query.queryHash));
+
+function paceOf(key: unknown[]) {
+  const pace = paces.get(hashKey(key)) ?? new Pace();
+  paces.set(hashKey(key), pace);
+  return pace;
+}
 
 interface ApiOptions<T> {
   enabled?: boolean;
@@ -88,18 +113,18 @@ export function useApi<T>(
       try {
         return await unwrap(send(withTimeout(signal)));
       } finally {
-        durations.set(hashKey(key), performance.now() - start);
+        paceOf(key).record(performance.now() - start);
       }
     },
     enabled,
     refetchInterval: ({ state: { data, error } }) => {
       const isWanted = typeof refresh === "boolean" ? refresh : data !== undefined && refresh(data);
-      return isWanted && !hasStatus(error, 403) && pauseAfter(durations.get(hashKey(key)) ?? 0);
+      return isWanted && !hasStatus(error, 403) && paceOf(key).intervalMs;
     },
   });
 }
 
-/** The server checks its database for at most five seconds. */
+/** The server checks a database for at most five seconds. */
 const readyTimeoutMs = 15_000;
 
 /** useReady reports whether the server and its database are available. */
@@ -109,3 +134,13 @@ export const useReady = (options?: { refetchInterval: number }) =>
     queryFn: () => unwrap(client.GET("/readyz", { signal: AbortSignal.timeout(readyTimeoutMs) })),
     ...options,
   });
+
+/** useSouthboundLost reports whether the server has a southbound database that it cannot read. */
+export function useSouthboundLost(options?: { refetchInterval: number }) {
+  const { data } = useQuery({
+    queryKey: ["southbound"],
+    queryFn: () => unwrap(client.GET("/v1/southbound", { signal: AbortSignal.timeout(readyTimeoutMs) })),
+    ...options,
+  });
+  return data?.state === "unavailable";
+}

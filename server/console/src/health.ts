@@ -119,6 +119,10 @@ function describeResolver(dns: Schemas["DNSStatus"] | undefined): Health | undef
     const reason = `missing on ${dns.chassisWithoutAgent.join(", ")}, so guests get no answers there`;
     return { tone: "bad", label: "DNS agents missing", reason };
   }
+  if (dns?.chassisWithSilentAgent?.length) {
+    const reason = `the agent does not answer on ${dns.chassisWithSilentAgent.join(", ")}, so guests may get no answers there`;
+    return { tone: "bad", label: "DNS agents silent", reason };
+  }
   if (dns?.chassisWithoutUpstream?.length) {
     const reason = `no upstream server answers ${dns.chassisWithoutUpstream.join(", ")}`;
     return { tone: "bad", label: "DNS forwarding fails", reason };

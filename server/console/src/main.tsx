@@ -3,7 +3,7 @@ import { QueryClientProvider } from "@tanstack/react-query";
 import "@xyflow/react/dist/base.css";
 import { Component, useEffect, useRef, useState, type ReactNode } from "react";
 import { createRoot } from "react-dom/client";
-import { ApiError, client, queryClient, unauthenticatedEvent, useApi, useReady } from "./api";
+import { ApiError, client, queryClient, unauthenticatedEvent, useApi, useReady, useSouthboundLost } from "./api";
 import { href, useRoute, useTitle } from "./route";
 import { forgetInput, hasToken, reloadAfterRestore, setToken } from "./session";
 import "./style.css";
@@ -61,6 +61,7 @@ function App() {
         {hasToken() && !needsToken && <button onClick={() => setToken(null)}>Sign out</button>}
       </header>
       <ConnectionBanner />
+      {!needsToken && <SouthboundBanner />}
       <main>
         <ErrorBoundary key={vpc ?? path}>{renderView()}</ErrorBoundary>
       </main>
@@ -81,6 +82,24 @@ function ConnectionBanner() {
       <p className="banner" role="alert">
         Disconnected: {error instanceof ApiError ? error.message : "the server is not responding"}. The page may be out
         of date, and updates when the connection is back.
+      </p>
+    )
+  );
+}
+
+/** SouthboundBanner warns while failures cannot be seen, and reloads all data afterwards. */
+function SouthboundBanner() {
+  const isLost = useSouthboundLost({ refetchInterval: 5000 });
+  const wasLost = useRef(false);
+  useEffect(() => {
+    if (wasLost.current && !isLost) void queryClient.invalidateQueries();
+    wasLost.current = isLost;
+  }, [isLost]);
+  return (
+    isLost && (
+      <p className="banner" role="alert">
+        The southbound database is not available. Failures cannot be seen, so anything that is unknown may be down.
+        Changes may not reach the hypervisors until the database is back.
       </p>
     )
   );

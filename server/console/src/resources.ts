@@ -109,15 +109,37 @@ function listTerms(r: Resource) {
   return [r.metadata.name, ...addressesOf(r), ...(r.kind === "Tier" ? r.spec.gatewayAddresses : []), ...macs];
 }
 
-/** normalize returns a search text in the form of the terms of a resource. It removes the VPC from "shop/web-1". */
+const withoutPrefix = (text: string, prefix: string) => (text.startsWith(prefix) ? text.slice(prefix.length) : text);
+
+/**
+ * normalize returns a search text in the form of the terms of a resource. It removes the VPC from "shop/web-1",
+ * the kind from "tier/web", and the port from "10.0.1.7:443", like ParseSearch of the server's package api.
+ */
 function normalize(text: string, r: Resource) {
-  const query = text.trim().toLowerCase();
-  const scope = `${vpcOf(r)}/`;
-  if (query.startsWith(scope)) return query.slice(scope.length);
+  let query = withoutPrefix(text.trim().toLowerCase(), `${vpcOf(r)}/`);
+  query = withoutPrefix(query, `${r.kind.toLowerCase()}/`);
+  query = query.replace(/^(\d+(?:\.\d+){3}|\[.*\]):\d+$/, "$1").replace(/^\[(.*)\]$/, "$1");
   return query.includes(":") ? canonicalIPv6(query) : query;
 }
 
 export const isExactMatch = (r: Resource, text: string) => listTerms(r).includes(normalize(text, r));
+
+/**
+ * toEndpoint returns a text as a trace takes it. It converts the forms that a search accepts too: "shop/web-1",
+ * the MAC address of an attachment, and the CIDR of a tier. The server judges all other texts.
+ */
+export function toEndpoint(inventory: Inventory, text: string) {
+  const query = text.trim().toLowerCase();
+  const name = withoutPrefix(query, `${inventory.vpc}/`);
+  const isOutside = query.split("/")[0] === "outside";
+  if (isOutside || inventory.all.some((r) => endpointOf(r) === query)) return query; // a VPC can be named "tier"
+  if (inventory.all.some((r) => r.metadata.name === name)) return name;
+
+  const owner =
+    inventory.list("Attachment").find((r) => r.spec.mac === name.replaceAll("-", ":")) ??
+    inventory.list("Tier").find((r) => addressesOf(r).includes(name));
+  return endpointOf(owner) ?? name;
+}
 
 /** search returns the resources whose name, IP address or MAC address contains the text. Exact matches come first. */
 export function search(resources: Resource[], text: string) {

@@ -21,8 +21,12 @@ export function forgetInput() {
 /** setToken signs in, or out if token is null. The reload discards everything that the previous token could see. */
 export function setToken(token: string | null) {
   if (hasToken()) forgetInput();
-  if (token === null) sessionStorage.removeItem("token");
-  else sessionStorage.setItem("token", token);
+  if (token === null) {
+    sessionStorage.removeItem("token");
+    history.replaceState(null, "", "#/"); // the URL names a VPC and its resources
+  } else {
+    sessionStorage.setItem("token", token);
+  }
   location.reload();
 }
 

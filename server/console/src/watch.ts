@@ -1,7 +1,8 @@
 // Keeps the resources of a VPC up to date.
 import { createParser } from "eventsource-parser";
 import { useEffect, useState, useSyncExternalStore } from "react";
-import { client, hasStatus, pauseAfter, queryClient, unwrap, withTimeout, type Schemas } from "./api";
+import { client, hasStatus, Pace, queryClient, unwrap, withTimeout, type Schemas } from "./api";
+import { healthOf } from "./health";
 import { Inventory, keyOf, type Resource } from "./resources";
 
 const reconnectMs = 1000;
@@ -52,23 +53,40 @@ async function readEvents(vpc: string, signal: AbortSignal, onEvent: (event: Sch
   }
 }
 
+/** Polled has the resources of the latest read, for their statuses. It outlives a Watcher, whose first read can fail. */
+interface Polled {
+  resources: Map<string, Schemas["Resource"]>;
+  time: number;
+}
+
+/**
+ * isHiddenFromStream reports whether a resource has bad news that only a read can end. The stream knows only
+ * the northbound database, so it says "up" for a guest on a failed chassis, and "unknown" for a failed gateway.
+ */
+function isHiddenFromStream(r: Schemas["Resource"]) {
+  if (healthOf(r)?.tone === "bad") return true;
+  if (r.kind !== "Attachment") return false;
+  const isBoundButDown = r.status.state === "down" && !!r.status.chassis;
+  return isBoundButDown || r.status.state === "unknown";
+}
+
 /** Watcher combines the watch stream with the statuses that the stream lacks, such as a gateway's chassis. */
 class Watcher {
   private resources?: Map<string, Resource>;
   /** The current state, while the server is still sending it. */
   private incoming?: Map<string, Resource>;
-  private statuses = new Map<string, unknown>();
   /** The first snapshot waits for the statuses. They make some cards taller, and a click on a moving card would miss. */
   private isFirstReadDone = false;
   /** The resources that have changed since the latest read of the statuses began. */
   private changed = new Set<string>();
   private changeCount = 0;
-  private statusTime = Date.now();
+  private reconnectCount = 0;
   private renderTimer?: number;
   private error?: Error;
 
   constructor(
     private readonly vpc: string,
+    private readonly polled: Polled,
     private readonly signal: AbortSignal,
     private readonly onChange: (state: WatchState) => void,
   ) {}
@@ -89,21 +107,25 @@ class Watcher {
     void this.repeat((hasChanged) => (hasChanged ? this.reloadQueries() : this.refreshQueries()));
   }
 
-  /** repeat runs a task after changes and at an interval. */
+  /** repeat runs a task at an interval, sooner after changes, and at once when the stream is back. */
   private async repeat(task: (hasChanged: boolean) => Promise<void>) {
-    let due = 0;
+    const pace = new Pace();
+    let end = 0;
     let seenChanges = 0;
+    let seenReconnects = 0;
     while (!this.signal.aborted) {
       const start = Date.now();
       const hasChanged = this.changeCount > seenChanges;
-      if (this.resources && !this.error && (hasChanged || start >= due)) {
-        seenChanges = this.changeCount;
-        await task(hasChanged).catch(() => {}); // the data then ages, and the badge says so
+      // A large VPC must not keep the server busy, but a change must not wait for minutes.
+      const pauseMs = hasChanged ? Math.min(pace.restMs, maxPauseMs) : pace.intervalMs;
+      const isDue = start >= end + pauseMs || this.reconnectCount > seenReconnects;
 
-        // A large VPC must not keep the server busy, but a change must not wait for minutes.
-        const duration = Date.now() - start;
-        due = Date.now() + pauseAfter(duration);
-        await sleep(Math.min(10 * duration, maxPauseMs));
+      if (this.resources && !this.error && isDue) {
+        seenChanges = this.changeCount;
+        seenReconnects = this.reconnectCount;
+        await task(hasChanged).catch(() => {}); // the data then ages, and the badge says so
+        end = Date.now();
+        pace.record(end - start);
       }
       await sleep(this.isFirstReadDone ? pollTickMs : renderDelayMs);
     }
@@ -134,10 +156,9 @@ class Watcher {
       const { items } = await unwrap(
         client.GET("/v1/resources", { params: { query: { vpc: this.vpc } }, signal: withTimeout(this.signal) }),
       );
-      for (const r of items) {
-        if ("status" in r && !this.changed.has(keyOf(r))) this.statuses.set(keyOf(r), r.status);
-      }
-      this.statusTime = Date.now();
+      this.polled.resources = new Map(items.map((r) => [keyOf(r), r]));
+      this.polled.time = Date.now();
+      for (const key of this.changed) this.preferStream(key);
     } finally {
       this.isFirstReadDone = true;
       this.publish();
@@ -148,26 +169,29 @@ class Watcher {
     if (event.type === "reset") {
       this.incoming = new Map();
     } else if (event.type === "synced") {
-      if (this.resources) this.noteChange(`VPC/${this.vpc}`); // events may have been missed
+      if (this.resources) {
+        // Events may have been missed. The polled statuses stay until the next read replaces them.
+        this.changeCount++;
+        this.reconnectCount++;
+      }
       this.resources = this.incoming;
       this.incoming = this.error = undefined;
-      for (const key of this.statuses.keys()) this.preferStream(key);
     } else {
       const key = keyOf(event.object);
       const resources = this.incoming ?? this.resources;
       if (event.type === "deleted") resources?.delete(key);
       else resources?.set(key, event.object);
-      if (event.type === "deleted") this.statuses.delete(key);
-      else if ("status" in event.object) this.preferStream(key);
+      if (event.type === "deleted") this.polled.resources.delete(key);
+      else if (!this.incoming && "status" in event.object) this.preferStream(key);
       if (!this.incoming) this.noteChange(key);
     }
     if (!this.incoming) this.publish();
   }
 
-  /** preferStream forgets a polled status, unless the stream cannot detect its state, and would show "up". */
+  /** preferStream forgets a polled status, unless that would hide bad news. */
   private preferStream(key: string) {
-    const { state } = (this.statuses.get(key) ?? {}) as { state?: string };
-    if (!["unknown", "unresponsive", "degraded"].includes(state ?? "")) this.statuses.delete(key);
+    const polled = this.polled.resources.get(key);
+    if (polled && !isHiddenFromStream(polled)) this.polled.resources.delete(key);
   }
 
   /** publish reports the state after a short delay, which combines the events of one change. */
@@ -175,11 +199,13 @@ class Watcher {
     this.renderTimer ??= setTimeout(() => {
       this.renderTimer = undefined;
       if (this.signal.aborted) return;
-      const withStatus = ([key, r]: [string, Resource]) =>
-        this.statuses.has(key) ? ({ ...r, status: this.statuses.get(key) } as Resource) : r;
+      const withStatus = ([key, r]: [string, Resource]) => {
+        const polled = this.polled.resources.get(key);
+        return polled && "status" in polled ? ({ ...r, status: polled.status } as Resource) : r;
+      };
       const resources = this.isFirstReadDone ? this.resources : undefined;
       const inventory = resources && new Inventory(this.vpc, Array.from(resources, withStatus));
-      this.onChange({ inventory, error: this.error, statusTime: this.statusTime });
+      this.onChange({ inventory, error: this.error, statusTime: this.polled.time });
     }, renderDelayMs);
   }
 }
@@ -192,11 +218,12 @@ function subscribeToVisibility(notify: () => void) {
 /** useWatch returns the live state of a VPC. Hidden tabs pause, because browsers allow few connections per server. */
 export function useWatch(vpc: string) {
   const [state, setState] = useState<WatchState>({});
+  const [polled] = useState<Polled>(() => ({ resources: new Map(), time: Date.now() }));
   const hidden = useSyncExternalStore(subscribeToVisibility, () => document.hidden);
   useEffect(() => {
     if (hidden) return;
     const stop = new AbortController();
-    const watcher = new Watcher(vpc, stop.signal, (next) =>
+    const watcher = new Watcher(vpc, polled, stop.signal, (next) =>
       setState((previous) => ({ ...next, inventory: next.inventory ?? previous.inventory })),
     );
     void watcher.watch();

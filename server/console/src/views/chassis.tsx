@@ -51,6 +51,10 @@ function describeConditions(conditions: Schemas["Condition"][], all: Schemas["Ch
   });
 }
 
+/** describeAgent returns a badge if the agent is silent. Its own conditions are then missing, whatever their state. */
+const describeAgent = ({ agentError }: Schemas["Chassis"]): Health[] =>
+  agentError ? [{ tone: "bad", label: "agent: silent", reason: agentError }] : [];
+
 function Badges({ states }: { states: Health[] }) {
   return (
     <span className="badges">
@@ -64,6 +68,7 @@ function Badges({ states }: { states: Health[] }) {
 const columns = ["Liveness", "Conditions", "Uplinks", "Encapsulation", "Bridge mappings", "Last seen"] as const;
 
 function listFacts(chassis: Schemas["Chassis"], all: Schemas["Chassis"][]) {
+  const conditions = [...describeAgent(chassis), ...describeConditions(chassis.conditions ?? [], all)];
   return {
     Liveness: (
       <>
@@ -71,7 +76,7 @@ function listFacts(chassis: Schemas["Chassis"], all: Schemas["Chassis"][]) {
         <span className="muted">{chassis.reason}</span>
       </>
     ),
-    Conditions: chassis.conditions && <Badges states={describeConditions(chassis.conditions, all)} />,
+    Conditions: conditions.length > 0 ? <Badges states={conditions} /> : undefined,
     Uplinks: chassis.uplinks && <Badges states={chassis.uplinks.flatMap(describeUplink)} />,
     Encapsulation: chassis.encaps.map(({ type, ip }) => `${type} ${ip}`).join(", "),
     "Bridge mappings": Object.entries(chassis.bridgeMappings)
@@ -81,8 +86,9 @@ function listFacts(chassis: Schemas["Chassis"], all: Schemas["Chassis"][]) {
   };
 }
 
-const needsAttention = ({ liveness, conditions = [], uplinks = [] }: Schemas["Chassis"]) =>
+const needsAttention = ({ liveness, agentError, conditions = [], uplinks = [] }: Schemas["Chassis"]) =>
   liveness !== "alive" ||
+  !!agentError ||
   conditions.some((condition) => condition.state === "down") ||
   uplinks.some((uplink) => uplink.state === "down" || lacksAgent(uplink) || uplink.drained?.length);
 
@@ -141,7 +147,11 @@ function State({ name }: { name: string }) {
       {({ items }) => {
         const chassis = items.find((item) => item.name === name);
         if (!chassis) return <p className="message warning">This chassis has not registered with OVN.</p>;
-        return <FactList facts={{ Hostname: chassis.hostname, ...listFacts(chassis, items) }} />;
+        return (
+          <FactList
+            facts={{ Hostname: chassis.hostname, ...listFacts(chassis, items), "Agent problem": chassis.agentError }}
+          />
+        );
       }}
     </Await>
   );

@@ -1,22 +1,34 @@
 // Compares the rows of a VPC with its specs.
 import type { Schemas } from "../api";
-import { useDrift } from "../drift";
+import { useDrift, useLastCheck } from "../drift";
 import type { Inventory } from "../resources";
-import { Await, Table } from "../ui";
+import { Await, Badge, formatRecentTime, Table } from "../ui";
 
 export function DriftView({ inventory: { vpc } }: { inventory: Inventory }) {
   const query = useDrift(vpc, { refreshAlways: true });
+  const lastCheck = useLastCheck(vpc);
+  const isClean = (notes: Schemas["DriftFinding"][]) =>
+    !lastCheck?.sharedDrift && !notes.some((note) => note.affectsTraffic);
   return (
     <div className="page">
       <div className="heading">
         <h2>Differences between the specs and OVN</h2>
         <button onClick={() => query.refetch()}>Check again</button>
       </div>
+      {lastCheck?.sharedDrift?.map((resource) => (
+        <p className="message error" key={resource}>
+          This VPC uses {resource}, which has drift that can affect traffic. An operator can list it with{" "}
+          <code>ovn-vpc drift</code>. The server has last checked at {formatRecentTime(lastCheck.checkedAt!)}.
+        </p>
+      ))}
       <Await query={query}>
         {({ findings, notes = [] }) => (
           <>
             <p className="muted">Checked at {new Date(query.dataUpdatedAt).toLocaleString()}.</p>
-            <FindingTable findings={findings} empty="No drift. The rows in OVN match the specs." />
+            <FindingTable
+              findings={findings}
+              empty={isClean(notes) ? "No drift. The rows in OVN match the specs." : undefined}
+            />
             {findings.length > 0 && (
               <p>
                 To repair the rows, run <code>ovn-vpc drift --repair --vpc {vpc}</code>.
@@ -42,7 +54,7 @@ function FindingTable({ findings, empty }: { findings: Schemas["DriftFinding"][]
             {finding.table} <span className="muted">{finding.name ?? finding.key ?? finding.row}</span>
           </td>
           <td>
-            {finding.problem}
+            {finding.problem} {finding.affectsTraffic && <Badge tone="bad" label="affects traffic" />}
             {finding.columns?.map((change) => (
               <ColumnRepair key={change.column} change={change} />
             ))}

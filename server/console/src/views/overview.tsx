@@ -1,6 +1,6 @@
 // The start page: VPCs, chassis and usage.
 import { client, useApi, type Schemas } from "../api";
-import { useDrift, useDriftSummary } from "../drift";
+import { hasProblems, listProblems, useDrift, useDriftSummary } from "../drift";
 import { backendTones, healthOf, isFailing, isUp, type Health, type Tone } from "../health";
 import { nounOf } from "../resources";
 import { href, useRoute, useTitle, vpcHref } from "../route";
@@ -10,6 +10,7 @@ import {
   Diagnostics,
   Filter,
   formatNumber,
+  formatRecentTime,
   matchesFilter,
   PermittedSection,
   plural,
@@ -26,7 +27,10 @@ export function OverviewView() {
   useTitle("Overview");
   const { q = "" } = useRoute().params;
   const vpcs = useApi(["vpcs"], (signal) => client.GET("/v1/vpcs", { signal }), { refresh: true });
-  const drift = useDriftSummary();
+  const summary = useDriftSummary().data;
+  const lastChecks = new Map(summary?.vpcs.map((check) => [check.vpc, check]));
+  const hasDrift = ({ metadata }: Schemas["VPC"]) =>
+    describeDrift(lastChecks.get(metadata.name)).some((health) => health.tone === "bad");
   const noVPCs = (
     <>
       There are no VPCs that you can view. Create one with <code>ovn-vpc init</code> and <code>ovn-vpc apply</code>, or{" "}
@@ -34,11 +38,12 @@ export function OverviewView() {
     </>
   );
   return (
-    <div className="page">
+    <div className="page overview">
       <div className="heading">
         <h1>VPCs</h1>
         <Filter param="q" label="Filter by name" />
       </div>
+      {summary && <SharedDrift summary={summary} />}
       <Await query={vpcs}>
         {({ items, diagnostics }) => (
           <>
@@ -50,11 +55,12 @@ export function OverviewView() {
             >
               {items
                 .filter((vpc) => matchesFilter(vpc.metadata.name, q))
+                .sort((a, b) => Number(hasDrift(b)) - Number(hasDrift(a)))
                 .map((vpc) => (
                   <VPCRow
                     key={vpc.metadata.name}
                     vpc={vpc}
-                    lastCheck={drift.data?.vpcs.find((check) => check.vpc === vpc.metadata.name)}
+                    lastCheck={lastChecks.get(vpc.metadata.name)}
                     checkNow={items.length <= maxDriftChecks}
                   />
                 ))}
@@ -87,6 +93,10 @@ function VPCRow({
   );
   const { isOverdue } = useHistory(vpc, { refresh: true });
   const resources = query.error ? undefined : query.data?.items;
+  let badges = summarizeHealth(query.data?.items ?? []);
+  // A failed request does not show that a problem has ended.
+  if (query.error) badges = [{ tone: "idle", label: "unknown" }, ...badges.filter((health) => health.tone === "bad")];
+
   const prefixes = resources?.flatMap((r) =>
     r.kind === "Tier" ? r.status.prefixes.map((p) => ({ ...p, tier: r.metadata.name })) : [],
   );
@@ -99,14 +109,10 @@ function VPCRow({
           {metadata.description}
         </div>
       </td>
-      <td>{spec.cidrs.join(", ")}</td>
-      <td>{status.tiers}</td>
+      <td className="minor">{spec.cidrs.join(", ")}</td>
+      <td className="minor">{status.tiers}</td>
       <td className="badges">
-        {resources
-          ? summarizeHealth(resources).map((health) => <Badge key={health.label} {...health} />)
-          : query.error
-            ? "unknown"
-            : "..."}
+        {query.isPending ? "..." : badges.map((health) => <Badge key={health.label} {...health} />)}
         {isOverdue && (
           <a href={vpcHref(vpc, "history")}>
             <Badge tone="bad" label="unconfirmed change still in effect" />
@@ -165,6 +171,7 @@ function listConcerns(r: Schemas["Resource"]): Concern[] {
     case "VPC":
       return [
         ...(r.status.dns?.chassisWithoutAgent ?? []).map(() => ({ noun: "DNS agent", state: "missing", tone })),
+        ...(r.status.dns?.chassisWithSilentAgent ?? []).map(() => ({ noun: "DNS agent", state: "silent", tone })),
         ...(r.status.dns?.chassisWithoutUpstream ?? []).map(() => ({ noun: "resolver", state: "cut off", tone })),
         ...(r.status.dns?.chassisWithoutAgent ? [] : [{ noun: "resolver", state: "unknown", tone }]),
       ];
@@ -183,24 +190,55 @@ function listBackendConcerns({ health, losesConnections }: Schemas["BackendStatu
 
 /** Drift shows the newer of the server's periodic check and this page's own. */
 function Drift({ vpc, lastCheck, checkNow }: { vpc: string; lastCheck?: Schemas["DriftStatus"]; checkNow: boolean }) {
-  const { data, dataUpdatedAt } = useDrift(vpc, { enabled: checkNow || !!lastCheck?.findings });
+  const { data, dataUpdatedAt } = useDrift(vpc, { enabled: checkNow || hasProblems(lastCheck) });
   const isOwnNewer = data && !(Date.parse(lastCheck?.checkedAt ?? "") > dataUpdatedAt);
-  const check = isOwnNewer
-    ? { findings: data.findings.length, checkedAt: new Date(dataUpdatedAt).toISOString() }
+  const check: Schemas["DriftStatus"] | undefined = isOwnNewer
+    ? {
+        findings: data.findings.length,
+        affectsTraffic: listProblems(data).some((problem) => problem.affectsTraffic),
+        sharedDrift: lastCheck?.sharedDrift,
+        checkedAt: new Date(dataUpdatedAt).toISOString(),
+      }
     : lastCheck;
-  let health: Health = { tone: "idle", label: "not checked" };
-  if (check?.error) health = { tone: "bad", label: "check failed", reason: check.error };
-  else if (check?.checkedAt)
-    health = check.findings
-      ? { tone: "bad", label: plural(check.findings, "finding") }
-      : { tone: "good", label: "in sync" };
+
+  const badges = describeDrift(check);
+  if (data?.notes?.length) badges.push({ tone: "idle", label: plural(data.notes.length, "unmanaged row") });
   return (
     <>
-      <a href={vpcHref(vpc, "drift")}>
-        <Badge {...health} />{" "}
-        {!!data?.notes?.length && <Badge tone="idle" label={plural(data.notes.length, "unmanaged row")} />}
+      <a href={vpcHref(vpc, "drift")} className="badges">
+        {badges.map((health) => (
+          <Badge key={health.label} {...health} />
+        ))}
       </a>{" "}
       {check?.checkedAt && <time className="muted">at {new Date(check.checkedAt).toLocaleTimeString()}</time>}
+    </>
+  );
+}
+
+/** describeDrift returns a badge for each problem that a check has found, or else a single one. */
+function describeDrift(check: Schemas["DriftStatus"] | undefined): Health[] {
+  const problems: Health[] = [];
+  if (check?.error) problems.push({ tone: "bad", label: "check failed", reason: check.error });
+  if (check?.findings) problems.push({ tone: "bad", label: plural(check.findings, "finding") });
+  if (check?.affectsTraffic) problems.push({ tone: "bad", label: "affects traffic" });
+  for (const resource of check?.sharedDrift ?? []) problems.push({ tone: "bad", label: `drift in ${resource}` });
+
+  if (problems.length > 0) return problems;
+  return [check?.checkedAt ? { tone: "good", label: "in sync" } : { tone: "idle", label: "not checked" }];
+}
+
+/** SharedDrift shows the results of the periodic check that belong to no VPC. Tenants get only the error of a pass. */
+function SharedDrift({ summary: { error, shared } }: { summary: Schemas["DriftSummary"] }) {
+  const failure = error ?? shared?.error;
+  return (
+    <>
+      {failure && <p className="message error">The server's drift check has failed: {failure}</p>}
+      {shared?.checkedAt && hasProblems(shared) && (
+        <p className="message error">
+          The shared resources, such as external networks, had drift at {formatRecentTime(shared.checkedAt)}
+          {shared.affectsTraffic && ", which can affect traffic"}. To list it, run <code>ovn-vpc drift</code>.
+        </p>
+      )}
     </>
   );
 }

@@ -2,7 +2,7 @@
 import { useMemo } from "react";
 import { client, useApi, type Schemas } from "../api";
 import { Diagram } from "../diagram";
-import { addressesOf, endpointOf, keyOf, keyOfPeer, search, type Inventory } from "../resources";
+import { addressesOf, endpointOf, keyOf, keyOfPeer, search, toEndpoint, type Inventory } from "../resources";
 import { useRoute, vpcHref, withParams } from "../route";
 import { Decisions, formatDecision } from "../rules";
 import { Await, Badge, Diagnostics, Empty, Notes, plural, useDraft } from "../ui";
@@ -65,8 +65,8 @@ export function TraceView({ inventory }: { inventory: Inventory }) {
   const [port, setPort] = useDraft(traffic);
   const body = {
     vpc: inventory.vpc,
-    from: from.toLowerCase(),
-    to: to.toLowerCase(),
+    from: toEndpoint(inventory, from),
+    to: toEndpoint(inventory, to),
     traffic: traffic.toLowerCase() || undefined,
     afterNAT: afterNAT === "true" || undefined,
   };

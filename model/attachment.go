@@ -14,8 +14,8 @@ import (
 // AttachmentSpec is the spec of an Attachment: a guest's network interface in a tier. Addresses and
 // MAC may be empty in the input. An Allocator fills them in before the resource is stored.
 type AttachmentSpec struct {
-	Tier             string           `json:"tier" immutable:"true" doc:"Name of the tier to connect to. Required and immutable."`
-	Addresses        []netip.Addr     `json:"addresses,omitempty" computed:"allocated" dependsOn:"ipFamilies" doc:"Fixed IP addresses inside the tier. Default: one allocated address for each IP family of the tier."`
+	Tier             string           `json:"tier" doc:"Name of the tier to connect to. A change moves the guest, which keeps its MAC. Required."`
+	Addresses        []netip.Addr     `json:"addresses,omitempty" computed:"allocated" dependsOn:"tier,ipFamilies" doc:"Fixed IP addresses inside the tier. Default: one allocated address for each IP family of the tier."`
 	IPFamilies       []IPFamily       `json:"ipFamilies,omitempty" doc:"IPv4, IPv6 or both. An address is allocated for each listed family that has no fixed address. Default: the families in addresses, or else those of the tier."`
 	MAC              MAC              `json:"mac,omitempty" computed:"allocated" doc:"Unicast MAC address, unique within the tier. It stays when the addresses change. Default: allocated, usually derived from the first IP address."`
 	InterfaceID      string           `json:"interfaceID,omitzero" output:"always" computed:"derived" kept:"unlessOwned" doc:"Value of external_ids:iface-id on the Open vSwitch interface. Must be unique across all VPCs. Default: VPC/NAME."`
@@ -241,11 +241,6 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 	s.validatePluggedInterfaceID(v, r)
 
 	if !isValid(r, "spec.tier") {
-		return
-	}
-	if old := v.Previous(r.ID()); old != nil && old.Spec.(*AttachmentSpec).Tier != s.Tier {
-		v.reject(fieldRef{r, "spec.tier"}, diag.CodeImmutable, "is immutable: the attachment is in tier "+old.Spec.(*AttachmentSpec).Tier,
-			"delete the attachment and create it in the new tier")
 		return
 	}
 

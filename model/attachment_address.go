@@ -106,14 +106,10 @@ func (s *AttachmentSpec) isAllocated() bool { return len(s.Addresses) > 0 && s.M
 func (s *AttachmentSpec) inherit(old *Resource) Spec {
 	merged := *s
 	previous := old.Spec.(*AttachmentSpec)
-	if previous.Tier != s.Tier {
-		return s // validation rejects a change of the tier
-	}
-
 	merged.MAC = cmp.Or(s.MAC, previous.MAC)
 
-	// An address that the tier no longer covers is kept too. Validation then
-	// rejects the change, instead of renumbering a running guest.
+	// An address that the tier no longer covers is kept too. Validation then rejects the change, instead of
+	// renumbering a running guest. Only if the guest moves to another tier does allocate replace the address.
 	merged.Addresses = slices.Clone(s.Addresses)
 	for _, addr := range previous.Addresses {
 		if s.wantsAllocation(familyOf(addr)) {
@@ -142,7 +138,9 @@ func (s *AttachmentSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec
 
 	spec := *s
 	wanted := written.(*AttachmentSpec)
-	spec.Addresses = slices.Clone(s.Addresses)
+	spec.Addresses = slices.DeleteFunc(slices.Clone(s.Addresses), func(addr netip.Addr) bool {
+		return !slices.Contains(wanted.Addresses, addr) && a.isLeftBehind(r, s.Tier, addr)
+	})
 	for _, family := range []IPFamily{IPv4, IPv6} {
 		if !wanted.wantsAllocation(family) || slices.ContainsFunc(spec.Addresses, family.contains) {
 			continue
@@ -256,7 +254,11 @@ func validateAddress(v *Validator, at fieldRef, addr netip.Addr, tier *Resource)
 
 	prefix := iputil.FindPrefix(spec.CIDRs, addr)
 	if prefix < 0 {
-		v.reject(at, "", fmt.Sprintf("%s is outside %s", addr, tier.ID()), "use an address in "+joinValues(spec.CIDRs))
+		fix := "use an address in " + joinValues(spec.CIDRs)
+		if ChangesTier(v.Previous(at.r.ID()), at.r) {
+			fix += ", or remove spec.addresses to allocate one"
+		}
+		v.reject(at, "", fmt.Sprintf("%s is outside %s", addr, tier.ID()), fix)
 		return
 	}
 

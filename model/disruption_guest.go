@@ -187,13 +187,16 @@ func (g guest) leaseTime(family IPFamily) time.Duration {
 	return time.Duration(dhcp.LeaseTime) * time.Second
 }
 
-// listRemoval reports that a running guest loses its attachment, or that the attachment is disabled.
+// listRemoval reports that a running guest loses its attachment, or that the attachment is disabled or moved.
 func (t Transition) listRemoval() (found []Disruption) {
 	switch successor := t.findSuccessor(t.Old); {
 	case successor == nil:
 		found = append(found, t.warn("", noFix, "the deletion disconnects the running guest"))
 	case !successor.Spec.(*AttachmentSpec).IsEnabled():
 		found = append(found, t.warn("spec.enabled", noFix, "the running guest is disconnected until the attachment is enabled again"))
+	case LeavesAddresses(t.Old, t.New):
+		found = append(found, t.warn("spec.tier", noFix, "the move to tier %s breaks the connections of the running guest",
+			t.New.Spec.(*AttachmentSpec).Tier))
 	}
 	return t.keepIfRunning(found, t.Old)
 }

@@ -51,6 +51,8 @@ func (t Transition) findPortRelease(old *AttachmentSpec) (field string, isReleas
 
 	s := t.New.Spec.(*AttachmentSpec)
 	switch {
+	case s.Tier != old.Tier:
+		return "spec.tier", t.After.Get(t.Old.siblingID(KindTier, old.Tier)) != nil
 	case s.InterfaceID != old.InterfaceID:
 		return "spec.interfaceID", true
 	case s.Addresses[0] != old.Addresses[0]: // the first address identifies the port's row

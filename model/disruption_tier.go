@@ -53,6 +53,9 @@ func (t Transition) listOutdatedSettings() []Disruption {
 	}
 
 	guests := t.listGuests(t.Before.Referrers(t.Old.ID(), IndexOf(KindAttachment))...)
+	guests = slices.DeleteFunc(guests, func(g guest) bool { // a moved guest has warnings of its own
+		return LeavesAddresses(g.attachment, t.After.Get(g.attachment.ID()))
+	})
 	if len(guests) == 0 {
 		return nil
 	}

@@ -97,7 +97,7 @@
 //
 // Some features involve several kinds:
 //
-//	addresses  subnet.go, mac.go, external_address.go
+//	addresses  subnet.go, mac.go, external_address.go, move.go
 //	services   service_address.go, early_drop_limits.go
 //	DNS        dns.go, dns_resolver.go
 //	logging    logging.go

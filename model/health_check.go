@@ -89,6 +89,20 @@ func (h HealthCheck) withoutSources(remove func(ProbeSource) bool) *HealthCheck 
 	return &h
 }
 
+// WithoutAllocatedSources returns a stored load balancer as a user would write it, so that allocation may drop
+// the sources that it no longer needs. Only State.FixedSources stay. Other kinds are returned as they are.
+func (r *Resource) WithoutAllocatedSources() *Resource {
+	stored, isBalancer := r.Spec.(*LoadBalancerSpec)
+	if !isBalancer || stored.HealthCheck == nil {
+		return r
+	}
+
+	spec := *stored
+	isAllocated := func(source ProbeSource) bool { return !slices.Contains(r.State.FixedSources, source) }
+	spec.HealthCheck = stored.HealthCheck.withoutSources(isAllocated)
+	return r.WithSpec(&spec)
+}
+
 func probeSourceField(i int) string { return fieldpath.Index("spec.healthCheck.sources", i) }
 
 func (h *HealthCheck) checkFields(c *checker, listeners []Listener) {
@@ -125,12 +139,16 @@ func allocateProbeSources(a *Allocator, r *Resource, written *HealthCheck) (*Hea
 			tier.Spec.(*TierSpec).hasHostAddress(source.Address)
 	}
 
-	// A new list of backends also drops the sources of the tiers that it leaves. Otherwise, reverting
+	// New or moved backends also drop the sources of the tiers that they leave. Otherwise, reverting
 	// a commit that added a backend in another tier would leave that tier's source behind.
 	// The members of a backend group can change at any time.
 	old := a.Previous(r.ID())
 	hasNewList := old != nil && !slices.Equal(old.Spec.(*LoadBalancerSpec).Backends, r.Spec.(*LoadBalancerSpec).Backends)
-	hasNewBackends := hasNewList || HasBackendGroup(old) || HasBackendGroup(r)
+	hasMovedBackend := slices.ContainsFunc(service.Backends, func(b Backend) bool {
+		id := r.siblingID(KindAttachment, b.Name)
+		return ChangesTier(a.Previous(id), WithoutPreconditions(a.View).Get(id)) // ServiceOf has added the preconditions
+	})
+	hasNewBackends := hasNewList || hasMovedBackend || HasBackendGroup(old) || HasBackendGroup(r)
 	isLeft := func(source ProbeSource) bool { return hasNewBackends && !service.hasBackendIn(source.Tier) }
 
 	check := service.HealthCheck.withoutSources(func(source ProbeSource) bool {

@@ -240,7 +240,7 @@ func (s *LoadBalancerSpec) inherit(old *Resource) Spec {
 	spec := *s
 	previous := old.Spec.(*LoadBalancerSpec)
 	ownsAddress := s.FloatingIP == "" && previous.FloatingIP == ""
-	if s.Tier == previous.Tier && ownsAddress {
+	if s.Scheme == previous.Scheme && ownsAddress { // allocate replaces an address that another tier lacks
 		spec.Address = cmp.Or(s.Address, previous.Address)
 	}
 
@@ -253,8 +253,12 @@ func (s *LoadBalancerSpec) inherit(old *Resource) Spec {
 func (s *LoadBalancerSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
 	var diags diag.Diagnostics
 	spec := *s
+	if !written.(*LoadBalancerSpec).Address.IsValid() && a.isLeftBehind(r, s.Tier, s.Address) {
+		spec.Address = netip.Addr{}
+	}
+
 	switch {
-	case s.Address.IsValid():
+	case spec.Address.IsValid():
 		// The address is written or inherited.
 	case s.FloatingIP != "":
 		spec.Address = findFloatingAddress(a.View, r, s.FloatingIP)

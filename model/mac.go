@@ -36,8 +36,11 @@ func (a *Allocator) pickMAC(r *Resource, within ID, addr netip.Addr, preferred M
 		return mac
 	}
 
+	isUnavailable := func(mac MAC) bool {
+		return a.isTaken(r, macClaim(within, mac)) || a.isAwaited(within, string(mac), addr) || a.hasMovedAway(within, addr, mac)
+	}
 	mac := preferred
-	for attempt := 0; a.isTaken(r, macClaim(within, mac)) || a.isAwaited(within, string(mac), addr); attempt++ {
+	for attempt := 0; isUnavailable(mac); attempt++ {
 		mac = MAC(spare.Pick(fmt.Sprint(r.ID(), a.Salt, attempt)))
 	}
 	return mac

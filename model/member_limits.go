@@ -142,7 +142,7 @@ func addsMemberAddresses(before, after *Resource) bool {
 	if !ok || len(spec.SecurityGroups) == 0 {
 		return false
 	}
-	if before == nil {
+	if before == nil || ChangesTier(before, after) { // a group has its rows once for each tier with members
 		return true
 	}
 

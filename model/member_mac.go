@@ -32,11 +32,12 @@ func ListMACUses(r *Resource) []MACUse {
 	return uses
 }
 
-// ListReleasedMACs returns the uses of the MACs that a member gives up. Either resource may be nil.
+// ListReleasedMACs returns the uses of the MACs that a member gives up in a tier. Either resource may be nil.
 func ListReleasedMACs(before, after *Resource) []MACUse {
 	remaining := ListMACUses(after)
 	return slices.DeleteFunc(ListMACUses(before), func(use MACUse) bool {
-		return !use.IsMember || slices.ContainsFunc(remaining, func(other MACUse) bool { return other.MAC == use.MAC })
+		isSame := func(other MACUse) bool { return other.MAC == use.MAC && other.Tier == use.Tier }
+		return !use.IsMember || slices.ContainsFunc(remaining, isSame)
 	})
 }
 

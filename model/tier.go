@@ -180,10 +180,14 @@ func (s *TierSpec) validateRelations(v *Validator, r *Resource) {
 
 	for _, p := range v.removedPrefixes(r) {
 		if users := v.listDisplacedAttachments(r, p); len(users) > 0 {
+			fix := "keep or enlarge the prefix, or move or delete the attachments first"
+			if p.Addr().Is6() && !hasIPv6(r) {
+				fix = "keep the prefix, or first remove IPv6 from spec.addresses, spec.ipFamilies and spec.allowedAddresses of the attachments"
+			}
 			v.reject(fieldRef{r, "spec.cidrs"}, diag.CodeInUse,
 				fmt.Sprintf("%s cannot shrink or be removed while attachments have addresses that would no longer fit: %s",
 					p, diag.Abbreviate(users)),
-				"keep or enlarge the prefix, or delete the attachments first")
+				fix)
 		}
 	}
 }
@@ -207,8 +211,13 @@ func (v *Validator) listDisplacedAttachments(tier *Resource, removed netip.Prefi
 	isDisplaced := func(addr netip.Addr) bool { return removed.Contains(addr) && !spec.hasHostAddress(addr) }
 
 	return namesOf(slices.DeleteFunc(v.view.Referrers(tier.ID(), IndexOf(KindAttachment)), func(r *Resource) bool {
+		// Offline validation runs without the planner, which inherits and releases addresses.
 		if old := v.Previous(r.ID()); old != nil {
-			r = r.Inherit(old) // offline validation runs without allocation
+			var written *Resource
+			if isInput(r) {
+				written = r
+			}
+			r = r.Inherit(old).WithoutDerivedIPv6(written, v.Previous(tier.ID()), tier)
 		}
 		attachment := r.Spec.(*AttachmentSpec)
 		return !slices.ContainsFunc(attachment.Addresses, isDisplaced) && !attachment.losesAllowedAddress(spec, removed)

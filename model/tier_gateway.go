@@ -87,6 +87,22 @@ func (r *Resource) KeepGateways(old *Resource) *Resource {
 	return r.WithSpec(tier.withKeptGateways(r, findUnmoved))
 }
 
+// KeepRenamedGateways is KeepGateways for the subnets that a tier takes over from other stored tiers, as in a rename.
+func (r *Resource) KeepRenamedGateways(stored View) *Resource {
+	tier, isTier := r.Spec.(*TierSpec)
+	if !isTier {
+		return r
+	}
+
+	for _, old := range List(stored, r.Scope(), KindTier) {
+		isTakenOver := func(subnet netip.Prefix) bool { return slices.Contains(old.Spec.(*TierSpec).CIDRs, subnet) }
+		if old.ID() != r.ID() && slices.ContainsFunc(tier.CIDRs, isTakenOver) {
+			r = r.KeepGateways(old)
+		}
+	}
+	return r
+}
+
 // nextState updates State.MovedGateways. A move to the default does not count. Resource.UpdateState calls this hook.
 func (s *TierSpec) nextState(r *Resource, before, _ View, _ bool, _ time.Time) State {
 	state := r.State

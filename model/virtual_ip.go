@@ -3,6 +3,7 @@ package model
 import (
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
@@ -113,19 +114,25 @@ func (s *VirtualIPSpec) isAllocated() bool { return len(s.Addresses) > 0 }
 
 func (s *VirtualIPSpec) inherit(old *Resource) Spec {
 	spec := *s
-	if previous := old.Spec.(*VirtualIPSpec); !s.isAllocated() && s.Tier == previous.Tier {
-		spec.Addresses = previous.Addresses
+	if !s.isAllocated() {
+		spec.Addresses = old.Spec.(*VirtualIPSpec).Addresses
 	}
 	return &spec
 }
 
-func (s *VirtualIPSpec) allocate(a *Allocator, r *Resource, _ Spec) (Spec, diag.Diagnostics) {
-	if s.isAllocated() {
+func (s *VirtualIPSpec) allocate(a *Allocator, r *Resource, written Spec) (Spec, diag.Diagnostics) {
+	isLeftBehind := func(addr netip.Addr) bool { return a.isLeftBehind(r, s.Tier, addr) }
+	keepsAll := s.isAllocated() && !slices.ContainsFunc(s.Addresses, isLeftBehind)
+	if keepsAll || written.(*VirtualIPSpec).isAllocated() {
 		return s, nil
 	}
 
 	spec := *s
+	spec.Addresses = slices.DeleteFunc(slices.Clone(s.Addresses), isLeftBehind)
 	for _, family := range []IPFamily{IPv4, IPv6} {
+		if slices.ContainsFunc(spec.Addresses, family.contains) {
+			continue
+		}
 		addr, diags := a.allocateVirtualAddress(r, "spec.addresses", s.Tier, roleOwn, family)
 		if diags != nil {
 			return s, diags
@@ -156,10 +163,17 @@ func (s *VirtualIPSpec) validateRelations(v *Validator, r *Resource) {
 			continue
 		}
 
+		needsTier := fmt.Sprintf("%s needs it in tier %s", r.ID(), s.Tier)
+		if ChangesTier(v.Previous(ref.To), attachment) && !v.isChanged(r) {
+			v.reject(fieldRef{attachment, "spec.tier"}, diag.CodeInUse, needsTier,
+				"remove the attachment from the virtual IP, or move the virtual IP and all its attachments in one apply")
+			continue
+		}
+
 		v.reject(fieldRef{r, ref.Field}, "", fmt.Sprintf("%s is in tier %s", ref.To, tier), "list only attachments of tier "+s.Tier)
 		// A virtual IP that a rollback would restore can list the name of a new attachment.
 		if !isInput(r) && v.Previous(ref.To) == nil {
-			v.reject(fieldRef{attachment, "spec.tier"}, diag.CodeInUse, fmt.Sprintf("%s needs it in tier %s", r.ID(), s.Tier), "use another name")
+			v.reject(fieldRef{attachment, "spec.tier"}, diag.CodeInUse, needsTier, "use another name")
 		}
 	}
 

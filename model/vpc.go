@@ -23,7 +23,7 @@ type VPCSpec struct {
 	DNS                DNSSpec        `json:"dns,omitzero" doc:"Name resolution for the guests of the VPC. Default: disabled."`
 	LogDenied          bool           `json:"logDenied,omitempty" doc:"If true, ovn-controller logs the packets that the VPC's ACLs and security groups deny, also by default. Each hypervisor logs at most 100 denied packets of the VPC per second, including those of rules with log. Default: false."`
 	LogConnections     bool           `json:"logConnections,omitempty" kept:"unlessOwned" keptByRollback:"true" doc:"If true, the agents record which client connects to which server and port, for 'ovn-vpc connections', 'plan --connections' and 'apply --keep-connections'. Setting it to false deletes the recorded connections. Default: false."`
-	DeletionProtection bool           `json:"deletionProtection,omitempty" absent:"no protection" kept:"unlessOwned" doc:"If true, the VPC cannot be deleted, even by a cascading deletion. A prune or a cascading rollback that deletes its attachments or floating IPs, or releases its public addresses, must be approved. Default: false."`
+	DeletionProtection bool           `json:"deletionProtection,omitempty" absent:"no protection" kept:"unlessOwned" doc:"If true, the VPC cannot be deleted, even by a cascading deletion. A prune or a cascading rollback that deletes its attachments or floating IPs, or releases its public addresses, must be approved. So must an apply or a rollback that moves its guests. Default: false."`
 }
 
 // Generic code calls the hooks of this kind. "Hooks" in the package comment says when and why.

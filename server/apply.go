@@ -69,7 +69,8 @@ func (s *Server) addApplyRoutes(routes *router) {
 
 func yesParam() *huma.Param {
 	return queryParam("yes", "approve a prune or a cascading rollback that deletes attachments or floating IPs, or releases public "+
-		"addresses, in a VPC with deletionProtection; without it, the request fails with 422", boolSchema())
+		"addresses, and an apply or a rollback that moves guests, in a VPC with deletionProtection; "+
+		"without it, the request fails with 422", boolSchema())
 }
 
 func (s *Server) handleValidate(c *requestContext) (*response, error) {

@@ -55,7 +55,7 @@ func (s *Server) addHistoryRoutes(routes *router) {
 		}, {
 			method: http.MethodPost, path: "/v1/vpcs/{vpc}/rollback", id: "rollback", role: auth.Editor,
 			summary:     "Roll a VPC back to an earlier revision",
-			description: "Attachments and floating IPs are not rolled back. A pending confirmation is canceled.",
+			description: "Attachments and floating IPs are not rolled back, except for a revision's moves. A pending confirmation is canceled.",
 			params:      slices.Concat(rollbackParams, preconditions, []*huma.Param{managerParam(), yesParam()}, writeParams()),
 			responses:   responsesWith(result, http.StatusOK, http.StatusAccepted),
 			problems:    problems,

@@ -66,10 +66,13 @@ func decodeObject(data []byte) (map[string]any, error) {
 
 // applyTo returns the patched resource, checked like the body of a PUT. It changes the patch.
 func (p mergePatch) applyTo(r *model.Resource) (*model.Resource, error) {
-	// A stored external network has values that its other mode rejects. A patch of the mode must not inherit them.
+	// A stored resource can have values that another mode or tier rejects. A patch of those fields must not inherit them.
 	spec, _ := p["spec"].(map[string]any)
 	if mode, ok := spec["mode"].(string); ok {
 		r = r.PrepareForMode(model.NetworkMode(mode))
+	}
+	if tier, ok := spec["tier"].(string); ok {
+		r = r.PrepareForTier(tier)
 	}
 
 	original, err := model.MarshalDocument(r)

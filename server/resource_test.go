@@ -275,6 +275,19 @@ func TestPatchMergesAndValidates(t *testing.T) {
 	require.Equal(t, d.Spec, f.request("GET", path, "").document().Spec)
 }
 
+func TestPatchMovesAttachment(t *testing.T) {
+	f := newFixture(t, sandbox.Options{NoNorthd: true})
+	f.createShop()
+	f.request("PUT", "/v1/vpcs/shop/tiers/db", `{"spec": {"cidrs": ["10.10.2.0/24"]}}`).requireStatus(201)
+	const path = "/v1/vpcs/shop/attachments/vm"
+	before := f.request("PUT", path, `{"spec": {"tier": "web", "chassis": "hv1"}}`).requireStatus(201).document()
+
+	moved := f.request("PATCH", path, `{"spec": {"tier": "db"}}`).requireStatus(200).document()
+	require.NotEqual(t, before.Spec["addresses"], moved.Spec["addresses"])
+	require.Equal(t, before.Spec, f.request("PATCH", path, `{"spec": {"tier": "web"}}`).requireStatus(200).document().Spec)
+	f.requireNoDrift()
+}
+
 func TestPatchRejectsNullInsideARule(t *testing.T) {
 	f := newShop(t)
 	for rule, field := range map[string]string{`{"cidrs": null}`: ".cidrs", `{"protocol": "icmp", "icmp": {"type": null}}`: ".icmp.type", `null`: ""} {

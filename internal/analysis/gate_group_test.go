@@ -105,7 +105,7 @@ func (r randomMembers) group(name string) string {
 	return securityGroup(name, strings.Join(rules, ", "))
 }
 
-// guest returns an attachment whose tier depends only on n, because the tier is immutable.
+// guest returns an attachment whose tier depends only on n, so that it never moves.
 func (r randomMembers) guest(n int) string {
 	host := 10 + n
 	if r.IntN(10) == 0 {

@@ -189,8 +189,8 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 	}
 
 	// A running member that leaves its groups is compared with itself. That is impossible if it was
-	// disabled, or at a new address.
-	if old := c.Before.Get(id); old != nil {
+	// disabled, or at a new address. A guest that moves is new to its tier.
+	if old := c.Before.Get(id); old != nil && !model.LeavesAddresses(old, guest) {
 		isComparable := attachmentSpec(old).IsEnabled() && slices.Equal(attachmentSpec(old).Addresses, attachmentSpec(guest).Addresses)
 		if !isMember(old) || isComparable {
 			return false
@@ -204,13 +204,13 @@ func (c Change) createsFirstUnfilteredGuest(id model.ID) bool {
 // WarnAboutUnfilteredGuests warns if a tier whose other guests all have security groups gets guests without groups,
 // because securityGroups is easy to forget. It warns once for each tier. Its reads are no preconditions.
 func WarnAboutUnfilteredGuests(c Change) (warnings diag.Diagnostics) {
-	names := map[model.ID][]string{} // of the guests that are new or leave their groups, by tier
+	names := map[model.ID][]string{} // of the guests that are new, move or leave their groups, by tier
 	var firstGuests []*model.Resource
 	for _, r := range getExisting(c.After, c.Changed) {
 		if r.Kind != model.KindAttachment || c.isInPeer(r.ID()) || isMember(r) {
 			continue
 		}
-		if old := c.Before.Get(r.ID()); old != nil && !isMember(old) {
+		if old := c.Before.Get(r.ID()); old != nil && !isMember(old) && !model.LeavesAddresses(old, r) {
 			continue
 		}
 

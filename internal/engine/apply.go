@@ -236,7 +236,7 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 			Operation:        api.OperationApply,
 			Manager:          e.Manager,
 			IsManagerUnknown: !prune,
-			ApprovePrune:     prune, // deletion protection then only warns, as in a plan
+			ApprovePrune:     true, // deletion protection then only warns, as in a plan
 			OverwriteCorrupt: true,
 			ReadChassis:      e.chassisReader(ctx),
 			FindUnmapped:     e.mappingChecker(ctx),

@@ -48,7 +48,7 @@ func TestApplyRejectsConflictsWithStoredResources(t *testing.T) {
 		{attachment("lab/b", "t", "interfaceID: one"), diag.CodeTaken, "spec.interfaceID", "VPC shop"},
 		{attachment("b", "app", "interfaceID: foreign"), diag.CodeTaken, "spec.interfaceID", "another tool"},
 		{attachment("b", "ap"), "", "spec.tier", "app"},
-		{attachment("a", "db"), diag.CodeImmutable, "spec.tier", "app"},
+		{attachment("a", "db", "addresses: [10.0.1.10]"), "", "spec.addresses[0]", "remove spec.addresses"},
 		{acl("theirs"), diag.CodeTaken, "metadata.name", "another tool"},
 		{vpc("taken", "10.0.0.0/8"), diag.CodeTaken, "metadata.name", "another tool"},
 		{vpc("shop", "10.0.1.0/24"), diag.CodeInUse, "spec.cidrs", "db"},

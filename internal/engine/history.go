@@ -75,7 +75,7 @@ func existingState(log *history.Log, number int) (*model.Graph, error) {
 }
 
 // Rollback restores an earlier structure of a VPC, and ends any wait for confirmation.
-// Runtime resources are not restored.
+// Runtime resources are not restored, but the moves that the undone revisions have recorded are undone.
 func (e *Engine) Rollback(ctx context.Context, vpc string, o api.RollbackOptions, wait api.Wait) (*api.Result, error) {
 	return e.rollbackOperation(vpc, o).executeAndWait(ctx, wait)
 }
@@ -155,6 +155,13 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	}
 	if err := b.checkRuntimeRefs(snap, state, r.Mutations, target); err != nil {
 		return nil, err
+	}
+
+	// Move guests back. In a protected VPC, that needs the same approval as the deletions below.
+	for _, old := range model.Sort(state.InScope(b.vpc)) {
+		if old.Kind.Lifecycle() == model.Runtime && old != snap.Graph.Get(old.ID()) {
+			r.Mutations = append(r.Mutations, plan.Mutation{ID: old.ID(), Resource: old, Pruned: !undoesPending, Authorizer: b.Authorizer})
+		}
 	}
 
 	// Delete those that have been created since. Undoing an unconfirmed change always cascades,

@@ -90,7 +90,7 @@ func (f *fixture) probeExposure() (admitted []publicPacket) {
 }
 
 // changeGuests tries a few random changes of the attachments and floating IPs of shop. It reports whether it has
-// deleted any, and which packets have reached a guest meanwhile.
+// deleted or moved any, which their users follow, and which packets have reached a guest meanwhile.
 func (g generator) changeGuests(f *fixture) (hasDeleted bool, admitted []publicPacket) {
 	for range g.IntN(4) {
 		edit := put(g.pick(g.drawDocument(model.KindAttachment), g.drawDocument(model.KindFloatingIP),
@@ -103,9 +103,11 @@ func (g generator) changeGuests(f *fixture) (hasDeleted bool, admitted []publicP
 		if deletes {
 			edit = returning(edit.ID, nil)
 		}
-		_, err := f.Edit(f.ctx, edit)
+		old := model.NewGraph(f.export()...).Get(edit.ID)
+		edited, err := f.Edit(f.ctx, edit)
+		moves := model.ChangesTier(old, edited.Object.Resource)
 		f.t.Logf("meanwhile %s, deletes: %t: %v", edit.ID, deletes, err)
-		hasDeleted = hasDeleted || deletes && err == nil
+		hasDeleted = hasDeleted || (deletes || moves) && err == nil
 		admitted = append(admitted, f.probeExposure()...)
 	}
 	return hasDeleted, admitted

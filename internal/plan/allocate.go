@@ -12,6 +12,7 @@ import (
 // allocateValues runs after all mutations, so that it avoids their fixed values and can reuse released ones.
 func (p *planner) allocateValues(ctx context.Context) error {
 	puts := slices.DeleteFunc(slices.Clone(p.request.Mutations), func(m Mutation) bool { return p.changes[m.ID].after == nil })
+	puts = append(puts, p.addFollowers(puts)...)
 	for _, m := range puts { // claims can depend on the resolved references
 		r := p.changes[m.ID].after
 		if resolved := r.ResolveRefs(p.scopes[r.Scope()].after); resolved != r {
@@ -116,14 +117,18 @@ const (
 
 // indexReleased returns the function for model.Allocator.Released. It adds the effects of this plan to the snapshot.
 func (p *planner) indexReleased(puts []Mutation) func(within model.ID) map[string]int64 {
-	releasing := map[model.ID][]string{}
+	releasing := map[string][]string{} // by the scope of the tier or network, because a tier may be renamed
 	for _, c := range p.changes {
 		if c.before == nil {
 			continue
 		}
 		for _, claim := range c.before.Claims() {
-			if claim.DelayReuse && len(p.plan.Desired.Holders(claim)) == 0 {
-				releasing[claim.Within] = append(releasing[claim.Within], claim.Value)
+			// The probes of a renamed tier still hold their source under the old name. They get it back
+			// when their load balancer has its turn, unless a new guest has taken it by then.
+			isInDoubt := claim.Shareable && !claim.IsWithinShared()
+			if claim.DelayReuse && (isInDoubt || len(p.plan.Desired.Holders(claim)) == 0) {
+				scope := claim.Within.Scope()
+				releasing[scope] = append(releasing[scope], claim.Value)
 			}
 		}
 	}
@@ -143,7 +148,7 @@ func (p *planner) indexReleased(puts []Mutation) func(within model.ID) map[strin
 		}
 
 		times := p.snap.Released(within)
-		for _, address := range releasing[within] {
+		for _, address := range releasing[within.Scope()] {
 			times[address] = releasedByPlan
 		}
 		for _, value := range awaited[within.Scope()] {

@@ -171,21 +171,21 @@ func (sp *scopePlanner) checkPending(ctx context.Context) error {
 		sp.report(vpc.FieldWarning("", pending.String()+": the VPC's structure cannot change until then", "confirm it, or roll it back"))
 	}
 
-	previous, err := sp.loadRollbackState(ctx)
-	if err != nil || previous == nil {
+	target, err := sp.loadRollbackTarget(ctx)
+	if err != nil || target == nil {
 		return err
 	}
 
 	// The gate also runs if the rollback has already failed, because a server keeps trying.
-	sp.runRollbackGate(ctx, previous, pending)
+	sp.runRollbackGate(ctx, *target, pending)
 	if expired {
 		return nil
 	}
-	return sp.checkRollbackPossible(ctx, previous, pending)
+	return sp.checkRollbackPossible(ctx, *target, pending)
 }
 
-// loadRollbackState returns the state before the scope's unconfirmed change, or nil if a rollback is impossible anyway.
-func (sp *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, error) {
+// loadRollbackTarget returns the state before the scope's unconfirmed change, or nil if a rollback is impossible anyway.
+func (sp *scopePlanner) loadRollbackTarget(ctx context.Context) (*rollbackTarget, error) {
 	log, err := history.Load(ctx, sp.snap, sp.scope)
 	if err != nil {
 		return nil, err
@@ -204,14 +204,18 @@ func (sp *scopePlanner) loadRollbackState(ctx context.Context) (*model.Graph, er
 	if errors.As(err, new(*api.InvalidError)) {
 		return nil, nil
 	}
-	return previous, err
+	if err != nil {
+		return nil, err
+	}
+	return &rollbackTarget{state: previous, moves: log.PendingMoves()}, nil
 }
 
 // checkProvisional rejects a change that needs confirmation, if its rollback would fail or be incomplete.
 func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
 	for _, c := range sp.affected {
-		// The history keeps only the previous versions of readable, Versioned resources.
-		overwritesUnversioned := c.before != nil && !c.isVersioned()
+		// The history keeps only moves, and the previous versions of readable, Versioned resources.
+		isOnlyMoved := c.move != nil && model.Equal(c.before, c.move.Undo(c.after))
+		overwritesUnversioned := c.before != nil && !c.isVersioned() && !isOnlyMoved
 		losesPrevious := overwritesUnversioned || sp.snap.Corrupt[c.id] != nil
 		if c.modified && losesPrevious {
 			sp.report(c.subject().FieldError("", "this change cannot be rolled back", "apply it separately, without a confirmation deadline"))
@@ -233,10 +237,11 @@ func (sp *scopePlanner) checkProvisional(ctx context.Context) error {
 	if err := sp.checkRestorable(ctx); err != nil {
 		return err
 	}
+	target := rollbackTarget{state: sp.snap.Graph.Clone(), moves: sp.listRecordedMoves()}
 	if sp.changesStructure() {
-		sp.runRollbackGate(ctx, sp.snap.Graph, nil)
+		sp.runRollbackGate(ctx, target, nil)
 	}
-	return sp.checkRollbackPossible(ctx, sp.snap.Graph.Clone(), nil)
+	return sp.checkRollbackPossible(ctx, target, nil)
 }
 
 // checkRestorable validates the structure that the rollback of this provisional change would restore.
@@ -306,7 +311,9 @@ func (sp *scopePlanner) checkRestorable(ctx context.Context) error {
 //
 // Suppose that a pending change has created the tier "db". A later attachment to "db" is rejected,
 // because the rollback would have to delete it together with the tier.
-func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *model.Graph, pending *api.Unconfirmed) error {
+func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, target rollbackTarget, pending *api.Unconfirmed) error {
+	previous := target.state
+
 	// The validator must see the structure that the rollback replaces, for example to notice that a tier shrinks.
 	getReplaced := func(id model.ID) *model.Resource {
 		if id.Kind.Lifecycle() == model.Versioned {
@@ -325,7 +332,14 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, previous *mod
 			reject("a rollback could change the host routes that it configures")
 		}
 
-		survivor := c.after // as the cascading deletions of a rollback would leave it
+		// A rollback moves a guest back only from where the change has left it. It would delete any other guest of a new tier.
+		move := target.moves[c.id]
+		if move.Undo(c.before) != c.before && move.Undo(c.after) == c.after {
+			reject("a rollback could no longer restore its tier and addresses")
+			continue
+		}
+
+		survivor := sp.predictRollback(target, c.after) // as the cascading deletions of a rollback would leave it
 		for survivor != nil {
 			id, missing := survivor.MissingRef(previous)
 			if !missing {

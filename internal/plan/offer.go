@@ -56,10 +56,11 @@ func (sp *scopePlanner) checkRollbackWithOffer(ctx context.Context, cause *model
 		return nil
 	}
 
-	previous, err := sp.loadRollbackState(ctx)
-	if err != nil || previous == nil {
+	target, err := sp.loadRollbackTarget(ctx)
+	if err != nil || target == nil {
 		return err
 	}
+	previous := target.state
 
 	offering := sp.planner.scopes[cause.Scope()]
 	withoutOffer := sp.reads.View(previous.Clone())

@@ -25,6 +25,7 @@ type Mutation struct {
 	// MustExist makes the deletion of a resource without record and rows an *api.NotFoundError.
 	MustExist bool
 	// Pruned marks the deletion of a resource that the user has not named, in a prune or a cascading rollback.
+	// It also marks a move that a rollback undoes.
 	Pruned bool
 	// Adopt makes the manager of an apply list the resource, even if it exists. See model.Resource.Apply.
 	Adopt bool
@@ -252,13 +253,14 @@ type change struct {
 	id            model.ID
 	before, after *model.Resource // nil if there is no readable record
 	modified      bool            // the resource changes; see also changesOwnership
-	// detached is set if the record only loses weak references to Runtime resources. That is
-	// always allowed, and has no revision.
-	detached bool
+	// followsRuntime is set if the record changes only because the Runtime resources that it names are deleted or moved:
+	// it loses weak references, or probes another tier. That is always allowed, and has no revision.
+	followsRuntime bool
 	// followsMembers is set if the record changes only because the members of its backend group do. That has no
 	// revision either, and the gates check the members instead.
 	followsMembers bool
-	repair         bool // all rows are compared with the database
+	move           *model.Move // set if the revision records it; see recordMoves
+	repair         bool        // all rows are compared with the database
 
 	old, want nbdb.Fragment // the translations of before and after
 	have      nbdb.Fragment // the rows and edges in the database

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
@@ -38,6 +39,34 @@ func (sp *scopePlanner) checkPruneProtection() {
 		return
 	}
 
+	problem := "the prune deletes resources whose addresses a rollback may not restore: "
+	if sp.request.RollbackTo != nil {
+		problem = "the rollback deletes resources that another rollback may not restore: "
+	}
+	sp.requireApproval(problem + diag.Abbreviate(losses))
+}
+
+// checkMoveProtection requires the same approval if an apply or a rollback moves a guest away from its addresses.
+// An edit names its one resource, so it needs no approval, like a deletion by name.
+func (sp *scopePlanner) checkMoveProtection() {
+	var moved []string
+	for _, c := range sp.affected {
+		m := sp.planner.mutations[c.id]
+		if m == nil || !model.LeavesAddresses(c.before, c.after) {
+			continue
+		}
+		if m.Pruned || sp.request.Operation == api.OperationApply {
+			moved = append(moved, c.id.String())
+		}
+	}
+
+	if len(moved) > 0 {
+		sp.requireApproval("guests move to another tier and lose their addresses: " + diag.Abbreviate(moved))
+	}
+}
+
+// requireApproval reports a loss if the VPC is protected. That is an error unless the user has approved it.
+func (sp *scopePlanner) requireApproval(loss string) {
 	id := model.VPCID(sp.scope)
 	stored := sp.before.Get(id) // this precondition conflicts with turning the protection on
 	desired := sp.after.Get(id)
@@ -46,15 +75,13 @@ func (sp *scopePlanner) checkPruneProtection() {
 		return
 	}
 
-	problem := "the VPC is protected, and the prune deletes resources whose addresses a rollback may not restore: "
 	fix := "check that the input is complete, and apply with --yes; REST: ?yes=true"
 	if sp.request.RollbackTo != nil {
-		problem = "the VPC is protected, and the rollback deletes resources that another rollback may not restore: "
 		fix = "check the revision, and roll back with --yes; REST: ?yes=true"
 	}
 
 	vpc := cmp.Or(desired, model.Placeholder(id))
-	d := vpc.FieldError(protectionField, problem+diag.Abbreviate(losses), fix).WithCode(diag.CodeProtected)
+	d := vpc.FieldError(protectionField, "the VPC is protected, and "+loss, fix).WithCode(diag.CodeProtected)
 	if sp.request.ApprovePrune {
 		d.Fix = ""
 	}
@@ -76,7 +103,7 @@ func (sp *scopePlanner) listPruneLosses() (losses []string) {
 		if m := sp.planner.mutations[c.id]; m != nil {
 			isPruned = m.Pruned
 		}
-		if isPruned && sp.isIrreversibleDeletion(c) {
+		if isPruned && c.after == nil && sp.isIrreversibleDeletion(c) {
 			losses = append(losses, c.id.String())
 		}
 	}

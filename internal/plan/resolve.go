@@ -130,6 +130,7 @@ func (p *planner) applyPuts() {
 		if created, exists := p.snap.CreationTime(m.ID); exists { // a corrupt record is not a new resource
 			r.CreationTime = created
 		}
+		r = r.KeepRenamedGateways(p.snap.Graph)
 		if old != nil {
 			r = r.Inherit(old)
 		}
@@ -189,7 +190,7 @@ func (p *planner) releaseUsers(deletion Mutation, users []*model.Resource) {
 		}
 
 		if c := p.changes[user.ID()]; c != nil && isWeak && id.Kind.Lifecycle() == model.Runtime {
-			c.detached = c.after != nil && !isMutated
+			c.followsRuntime = c.after != nil && !isMutated
 		}
 	}
 
@@ -252,6 +253,7 @@ func (p *planner) addAffected() {
 		for _, c := range sp.affected {
 			c.modified = !model.Equal(c.before, c.after) || p.snap.Corrupt[c.id] != nil
 		}
+		sp.recordMoves()
 		if slices.ContainsFunc(sp.affected, (*change).isVersioned) {
 			for _, r := range model.Structure(sp.after, sp.scope) {
 				sp.includeResource(r.ID())
@@ -304,9 +306,10 @@ func (sp *scopePlanner) includeDependent(r *model.Resource) {
 	}
 }
 
-// entersHistory reports whether the change alters the structure of a VPC.
+// entersHistory reports whether the change alters the structure of a VPC, or is a move that a rollback undoes.
 func (c *change) entersHistory() bool {
-	return c.modified && c.isVersioned() && !c.detached && !c.followsMembers
+	altersStructure := c.modified && c.isVersioned() && !c.followsRuntime && !c.followsMembers
+	return altersStructure || c.move != nil
 }
 
 func (c *change) isVersioned() bool { return c.id.Kind.Lifecycle() == model.Versioned }
@@ -408,6 +411,7 @@ func (p *planner) validateDesired(ctx context.Context) error {
 			}
 		}
 		sp.checkPruneProtection()
+		sp.checkMoveProtection()
 
 		found, err := validator.Validate(ctx, sp.after, resources)
 		if err != nil {

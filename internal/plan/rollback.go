@@ -8,9 +8,25 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
+// rollbackTarget is what the rollback of a provisional change would restore.
+type rollbackTarget struct {
+	// state has the old structure. Its Runtime resources are the stored ones, with the moves undone.
+	state *model.Graph
+	moves map[model.ID]model.Move
+}
+
+// predictRollback returns a written Runtime resource with the tier and addresses that the rollback would give it.
+func (sp *scopePlanner) predictRollback(target rollbackTarget, r *model.Resource) *model.Resource {
+	r = target.moves[r.ID()].Undo(r)
+	for _, ref := range r.Refs() {
+		r = r.WithoutDerivedIPv6(nil, sp.planner.plan.Desired.Get(ref.To), target.state.Get(ref.To))
+	}
+	return r
+}
+
 // runRollbackGate lets the caller check the traffic that the written Runtime resources would get after a rollback.
-// previous has the structure that the rollback would restore. pending is nil if this plan is the provisional change.
-func (sp *scopePlanner) runRollbackGate(ctx context.Context, previous *model.Graph, pending *api.Unconfirmed) {
+// pending is nil if this plan is the provisional change.
+func (sp *scopePlanner) runRollbackGate(ctx context.Context, target rollbackTarget, pending *api.Unconfirmed) {
 	var changes []*change
 	var written []model.ID
 	for _, c := range sp.affected {
@@ -24,15 +40,16 @@ func (sp *scopePlanner) runRollbackGate(ctx context.Context, previous *model.Gra
 	}
 
 	// Predict the state after a rollback, without and with the writes.
+	previous := target.state
 	without := previous.Clone()
 	with := previous.Clone()
 	for _, c := range changes {
 		if c.after != nil {
-			with.Put(sp.planner.plan.Desired.Get(c.id))
+			with.Put(sp.predictRollback(target, sp.planner.plan.Desired.Get(c.id)))
 		}
 	}
 	for _, c := range changes {
-		if c.before == nil { // previous can have the created resources; see loadRollbackState
+		if c.before == nil { // previous can have the created resources; see loadRollbackTarget
 			deleteCascading(without, c.id)
 		}
 		if c.after == nil {

@@ -224,16 +224,16 @@ func (sp *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last
 		})
 	}
 
-	entry, previous := sp.buildHistoryEntry(changes)
+	entry, undo := sp.buildHistoryEntry(changes)
 	if last && sp.isRequested() {
 		for _, dropped := range sp.request.Dropped {
 			entry.Dropped = append(entry.Dropped, dropped.ID.String())
 		}
 	}
-	if len(entry.Changes) == 0 && len(entry.Dropped) == 0 {
+	if len(entry.Changes) == 0 && len(entry.Dropped) == 0 && len(undo.Moves) == 0 {
 		return nil
 	}
-	entry, err := history.Append(batch, sp.scope, sp.request.OperationID, entry, previous)
+	entry, err := history.Append(batch, sp.scope, sp.request.OperationID, entry, undo)
 	if err != nil {
 		return err
 	}
@@ -243,9 +243,9 @@ func (sp *scopePlanner) writeHistory(batch *store.Batch, changes []*change, last
 	return nil
 }
 
-// buildHistoryEntry describes the changes to the scope's structure. It also returns the versions
-// that they replace.
-func (sp *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryEntry, previous []*model.Resource) {
+// buildHistoryEntry describes the changes to the scope's structure. It also returns the data to undo them.
+func (sp *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryEntry, undo history.Undo) {
+	undo.Moves = map[model.ID]model.Move{}
 	entry = api.HistoryEntry{
 		Manager:    sp.request.Manager,
 		User:       sp.request.User,
@@ -259,18 +259,22 @@ func (sp *scopePlanner) buildHistoryEntry(changes []*change) (entry api.HistoryE
 		if c.id.Scope() != sp.scope || !c.entersHistory() {
 			continue
 		}
+		if c.move != nil {
+			undo.Moves[c.id] = *c.move
+			continue
+		}
 		if c.after != nil && sp.hadUnreadableRecord(c) {
 			continue // a rollback must not delete a resource that was only recovered
 		}
 
 		entry.Changes = append(entry.Changes, c.toResourceChange())
 		if c.before != nil {
-			previous = append(previous, model.WithFormerConsent(sp.before, c.before))
+			undo.Previous = append(undo.Previous, model.WithFormerConsent(sp.before, c.before))
 		} else if c.after == nil {
 			entry.NoRollbackReason = fmt.Sprintf("the record of %s was unreadable", c.id)
 		}
 	}
-	return entry, previous
+	return entry, undo
 }
 
 // requireConfirmation makes a revision provisional.

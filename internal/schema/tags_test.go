@@ -77,7 +77,6 @@ func TestOnlyPlacementLimitsAndProtectionAreKept(t *testing.T) {
 
 func TestValidationRejectsChangesOfImmutableFields(t *testing.T) {
 	specs := map[string]struct{ before, after string }{
-		"Attachment.tier": {"{tier: a}", "{tier: b}"},
 		"Gateway.network": {"{network: a}", "{network: b}"},
 		"Gateway.type":    {"{network: a, type: public}", "{network: a, type: private}"},
 		"Peering.peer":    {"{peer: a}", "{peer: b}"},

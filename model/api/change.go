@@ -24,7 +24,8 @@ type ChangeOptions struct {
 	// rollback. The change fails with a *ConflictError if it would now delete or overwrite something else.
 	PlanDigest string
 	// ApprovePrune lets a prune or a cascading rollback delete attachments, floating IPs and public
-	// addresses of a VPC with deletion protection. Without it, the change fails with an *InvalidError.
+	// addresses of a VPC with deletion protection. It also lets an apply or a rollback move that VPC's guests
+	// to other tiers. Without it, the change fails with an *InvalidError.
 	ApprovePrune bool
 	// CreateOnly makes an apply or its plan fail with an *ExistsError if any of its resources exists.
 	CreateOnly bool

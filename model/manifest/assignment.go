@@ -53,10 +53,13 @@ type Assignments []Assignment
 // model.Placeholder. An object is merged into the existing one, and any other value replaces it.
 // The result must not be used if there are errors.
 func (as Assignments) Load(base *model.Resource) (*model.Resource, diag.Diagnostics) {
-	// A stored external network has values that its other mode rejects, so drop those first.
+	// A stored resource can have values that another mode or tier rejects, so drop those first.
 	for _, a := range as {
-		if a.field() == "spec.mode" {
+		switch a.field() {
+		case "spec.mode":
 			base = base.PrepareForMode(model.NetworkMode(a.Text))
+		case "spec.tier":
+			base = base.PrepareForTier(a.Text)
 		}
 	}
 

@@ -38,7 +38,7 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 
 // Apply creates or updates the resources of a set. With prune, it also deletes resources in the
 // set's VPCs that the set lacks, if the sets of this manager have listed them and no other manager lists them.
-// In a VPC with deletion protection, that may need [api.ChangeOptions].ApprovePrune.
+// In a VPC with deletion protection, that or the move of a guest may need [api.ChangeOptions].ApprovePrune.
 //
 // A field that a resource omits gets its default, except for the [model.Kind.KeptFields].
 //
@@ -51,7 +51,7 @@ func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api
 		return nil, err
 	}
 
-	if prune && c.change.ApprovePrune {
+	if c.change.ApprovePrune {
 		query.Set("yes", "true")
 	}
 	if c.change.ConnectionCheck == api.KeepConnections {

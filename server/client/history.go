@@ -34,8 +34,9 @@ func (c *Client) PlanRollback(ctx context.Context, vpc string, opts api.Rollback
 	return p, c.sendToVPC(ctx, vpc, request{method: http.MethodGet, path: "/rollback", query: rollbackQuery(opts), readOnly: true}, p)
 }
 
-// Rollback restores an earlier state of a VPC's structure. Attachments and floating IPs are not rolled back.
-// In a VPC with deletion protection, a cascade may need [api.ChangeOptions].ApprovePrune.
+// Rollback restores an earlier state of a VPC's structure. Attachments and floating IPs are not rolled back,
+// except that the guests which the undone revisions have moved return.
+// In a VPC with deletion protection, a cascade or a move may need [api.ChangeOptions].ApprovePrune.
 func (c *Client) Rollback(ctx context.Context, vpc string, opts api.RollbackOptions, wait api.Wait) (*api.Result, error) {
 	path, err := resourcePathOrNotFound(model.VPCID(vpc))
 	if err != nil {
@@ -46,7 +47,7 @@ func (c *Client) Rollback(ctx context.Context, vpc string, opts api.RollbackOpti
 	if opts.Unconfirmed != 0 {
 		query.Set("unconfirmed", strconv.Itoa(opts.Unconfirmed))
 	}
-	if opts.Cascade && c.change.ApprovePrune {
+	if c.change.ApprovePrune {
 		query.Set("yes", "true")
 	}
 	c.setManager(query)

@@ -36,6 +36,7 @@ func TestAgent(t *testing.T) {
 		{"InternalIgnoresRogueRA", f.testInternalIgnoresRogueRA},
 		{"TapPlug", f.testTapPlug},
 		{"UpdatesInPlace", f.testUpdatesInPlace},
+		{"PlugsFollowAMove", f.testPlugsFollowAMove},
 		{"RestartsLoseNoPackets", f.testRestartsLoseNoPackets},
 		{"ManyPlugsSurviveRestarts", f.testManyPlugsSurviveRestarts},
 		{"CatchesUpAfterRestart", f.testCatchesUpAfterRestart},

@@ -60,7 +60,7 @@ A change that violates an existing or new expectation is rejected (exit code 3).
 --override-expectations applies it anyway and records the override.
 
 --confirm-within rolls the change back unless "ovn-vpc confirm" is run in time.
-Changes to attachments and floating IPs are not rolled back. The command waits,
+Moved guests move back, but new attachments and floating IPs stay. The command waits,
 and exits with 0 after a confirmation, 1 after a rollback, or 4 if the rollback
 fails and the change is still in effect. SIGINT and SIGTERM roll back immediately.
 If the process is killed, a running server or the next command that changes the
@@ -101,7 +101,7 @@ func (a *app) newApplyCommand() *cobra.Command {
 	var prune bool
 	w := a.newWriteCommand(cmd)
 	w.addYesFlag()
-	cmd.Flags().Lookup("yes").Usage = "Do not ask for approval on a terminal, and approve a prune in a protected VPC"
+	cmd.Flags().Lookup("yes").Usage = "Do not ask for approval on a terminal, and approve a prune or a move in a protected VPC"
 	paths := addFilenameFlag(cmd)
 	addPruneFlag(cmd, &prune)
 	a.addOverwriteCorruptFlag(cmd, "Overwrite corrupt records")

@@ -16,6 +16,9 @@ All other fields keep their values, also if someone changes them at the same tim
 --unset returns a field to its default, even if that lifts a restriction such as
 securityGroups. It takes effect before --set. An allocated address or MAC stays.
 
+Setting the tier of an attachment moves the guest. It gets addresses of the new
+tier, unless you set addresses too, and keeps its MAC and all other fields.
+
 Applying the resource's original file again undoes the patch, except for the fields
 that an apply keeps; see "ovn-vpc apply --help".
 
@@ -27,6 +30,9 @@ const patchExample = `  # Bind an attachment to a hypervisor
   # Start and finish a live migration
   ovn-vpc patch attachment shop/vm-1 --set migratingTo=hv2
   ovn-vpc patch attachment shop/vm-1 --set chassis=hv2 --unset migratingTo
+
+  # Move a guest to another tier
+  ovn-vpc patch attachment shop/vm-1 --set tier=db
 
   # Switch a tier to another ACL, in one step
   ovn-vpc patch tier shop/web --set acl=maintenance

@@ -11,6 +11,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/cmd/ovn-vpc/cli/view"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 )
 
 // This file asks the user to approve a change on a terminal. writeCommand.run (write.go) decides when.
@@ -63,10 +64,14 @@ func (w *writeCommand) askApproval(planned *api.Result, question string) error {
 	return nil
 }
 
-// askAboutDeletions is a change.ask for changes that need approval only if they delete resources.
+// askAboutDeletions is a change.ask for changes that need approval only if they delete resources, or move the guests
+// of a protected VPC.
 func askAboutDeletions(planned *api.Result) string {
 	if n := len(listDeletions(planned)); n > 0 {
 		return fmt.Sprintf("Delete %s?", view.FormatCount(n, "resource"))
+	}
+	if len(planned.Diagnostics.FilterByCode(diag.CodeProtected)) > 0 {
+		return "Move the guests?"
 	}
 	return ""
 }

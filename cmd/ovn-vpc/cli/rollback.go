@@ -15,11 +15,13 @@ A rollback is validated like an apply and creates a new revision. It also cancel
 a change that awaits confirmation. A second rollback undoes the first; use --to to
 go further back. On a terminal, the command shows the plan and asks first.
 
-Attachments and floating IPs are not rolled back. If the rollback would delete
+A guest that an undone revision has moved to another tier moves back. Otherwise,
+attachments and floating IPs are not rolled back. If the rollback would delete
 their tier, security group or gateway, it is rejected (exit code 3) unless
 --cascade is set. See "ovn-vpc delete --help" for its effect on a group's members.
-In a VPC with spec.deletionProtection, a rollback with --cascade that deletes them,
-or releases public addresses, is rejected unless you answer the question or set --yes.
+In a VPC with spec.deletionProtection, a rollback that moves guests, or whose --cascade
+deletes such resources or releases public addresses, is rejected unless you answer
+the question or set --yes.
 
 A rollback never turns spec.logConnections off, because that would delete the
 recorded connections.`
@@ -45,7 +47,7 @@ func (a *app) newRollbackCommand() *cobra.Command {
 	var opts api.RollbackOptions
 	w := a.newWriteCommand(cmd)
 	w.addYesFlag()
-	cmd.Flags().Lookup("yes").Usage = "Do not ask for approval on a terminal, and approve --cascade in a protected VPC"
+	cmd.Flags().Lookup("yes").Usage = "Do not ask for approval on a terminal, and approve --cascade or a move in a protected VPC"
 	cmd.Flags().IntVar(&opts.To, "to", 0, "Revision to restore (default: the revision before the latest change)")
 	registerCompletion(cmd, "to", cobra.NoFileCompletions)
 	cmd.Flags().BoolVar(&opts.Cascade, "cascade", false, "Delete the attachments and floating IPs that depend on deleted resources")

@@ -125,7 +125,7 @@ func (w *writeCommand) run(ctx context.Context, b backend, c change) (*api.Resul
 	options.ApprovePrune = w.yes // matters only in a VPC with deletion protection
 
 	if c.ask != nil && w.isInteractive() {
-		options.ApprovePrune = true // the user is asked about every deletion, and the digest prevents others
+		options.ApprovePrune = true // the user is asked about every deletion and move, and the digest prevents others
 		options.DryRun = true
 		planned, err := c.executeWith(ctx, b, options)
 		if err != nil {

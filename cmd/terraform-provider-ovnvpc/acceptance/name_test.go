@@ -62,10 +62,10 @@ func TestCreateBeforeDestroyReplacesOnlyWithNewName(t *testing.T) {
 	require.Contains(t, w.apply(hcl), "0 added, 0 changed, 0 destroyed")
 	require.Equal(t, before, i.readIdentities())
 
-	t.Log("another tier needs a new name")
+	t.Log("a replacement needs a new name")
 	moved := edit(t, hcl, `tier = "web"`, `tier = "db"`)
 	for range 2 {
-		require.Regexp(t, "Attachment shop/vm already exists.* Choose a new name", w.fail(moved, "apply", "-auto-approve"))
+		require.Regexp(t, "Attachment shop/vm already exists.* Choose a new name", w.fail(moved, "apply", "-auto-approve", replaceVM))
 		require.Equal(t, before, i.readIdentities())
 	}
 	w.apply(edit(t, moved, `name = "vm"`, `name = "new"`))

@@ -133,13 +133,15 @@ func TestReplacementOpensNothingThatThePlanHasNotShown(t *testing.T) {
 	const message = "Error: Replacing Attachment shop/vm resets attributes in ignore_changes"
 	require.Contains(t, w.fail(hcl, "plan", "-replace=ovnvpc_attachment.vm"), message)
 	moved := edit(t, hcl, `tier        = "web"`, `tier = "db"`)
-	require.Contains(t, w.fail(moved, "plan"), message)
+	require.Contains(t, w.fail(moved, "plan", replaceVM), message)
 	i.cli("", "acl", "rule", "add", "shop/web", "--number", "5", "--action", "deny", "--cidrs", "198.51.100.0/24")
 	require.Regexp(t, `Error: Replacing VPC shop resets.* from 198.51.100.0/24`, w.fail(hcl, "plan", "-replace=ovnvpc_vpc.shop"))
 
 	t.Log("the remedies of the error work")
 	require.Contains(t, w.preview(edit(t, moved, "[security_groups, description]", "[]")), "changes the traffic")
-	w.apply(edit(t, moved, `tier = "db"`, "tier = \"db\"\n security_groups = [\"https\"]"))
+	w.configure(edit(t, moved, `tier = "db"`, "tier = \"db\"\n security_groups = [\"https\"]"))
+	w.expect(0, "apply", "-auto-approve", replaceVM)
+	w.requireEmptyPlan()
 	i.requireInGroup()
 }
 

@@ -62,15 +62,28 @@ func TestPlanFailsIfReplacedGuestsWouldStayDeleted(t *testing.T) {
 	w.apply(renamed)
 }
 
-func TestGuestsMoveToANewTierWithTheirPortForward(t *testing.T) {
-	testflag.LongOnly(t)
+func TestGuestsMoveToANewTierWithTheirUsers(t *testing.T) {
 	t.Parallel()
 	i := newPublicInstallation(t)
 	w := i.newWorkspace()
 	hcl := publicVPC + attachment("a", `tier = "web"`) + attachment("b", `tier = "web"`) +
-		inShop(model.KindPortForward, "ssh", "ports = [22]", "attachment = ovnvpc_attachment.a.name")
+		inShop(model.KindPortForward, "ssh", "ports = [22]", "attachment = ovnvpc_attachment.a.name") +
+		loadBalancer("backends = [ovnvpc_attachment.a.id]", "health_check {}")
 	w.apply(hcl)
+	i.cli("", "patch", "attachment", "shop/a", "--set=chassis=hv1")
+	before := readSpec[*model.AttachmentSpec](i, model.KindAttachment, "a")
 
 	moved := withBlocks(t, edit(t, hcl, `tier = "web"`, `tier = "new"`), block(`tier "new"`, `cidrs = ["10.0.3.0/24"]`))
-	require.Contains(t, w.apply(moved), "3 added, 1 changed, 3 destroyed")
+	require.Contains(t, w.apply(moved), "0 added, 3 changed, 0 destroyed")
+	after := readSpec[*model.AttachmentSpec](i, model.KindAttachment, "a")
+	require.Equal(t, before.MAC, after.MAC)
+	require.Equal(t, "hv1", after.Chassis)
+	require.True(t, readSpec[*model.LoadBalancerSpec](i, model.KindLoadBalancer, "www").HealthCheck.Source("new").IsValid())
+
+	t.Log("a renamed tier keeps its addresses, even a gateway that is no longer the first")
+	grown := edit(t, moved, `"10.0.2.0/24"`, `"10.0.9.0/24"`, `"10.0.3.0/24"`, `"10.0.2.0/23"`)
+	w.apply(grown)
+	w.apply(edit(t, grown, `"new"`, `"newer"`))
+	require.Equal(t, after.Addresses, readSpec[*model.AttachmentSpec](i, model.KindAttachment, "a").Addresses)
+	require.Equal(t, "10.0.3.1", readSpec[*model.TierSpec](i, model.KindTier, "newer").GatewayAddresses[0].String())
 }

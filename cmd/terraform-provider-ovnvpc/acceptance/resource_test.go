@@ -195,6 +195,8 @@ func requireKept(t *testing.T, before, after object, names ...string) {
 	}
 }
 
+const replaceVM = "-replace=ovnvpc_attachment.vm"
+
 func TestReplacedAttachmentKeepsItsWeakReferences(t *testing.T) {
 	t.Parallel()
 	i := newPublicInstallation(t)
@@ -204,7 +206,8 @@ func TestReplacedAttachmentKeepsItsWeakReferences(t *testing.T) {
 	w.apply(hcl)
 	address := readSpec[*model.FloatingIPSpec](i, model.KindFloatingIP, "vm").Address
 
-	require.Contains(t, w.apply(edit(t, hcl, `tier = "web"`, `tier = "db"`)), `"web" -> "db" # forces replacement`)
+	require.Contains(t, w.expect(0, "apply", "-auto-approve", replaceVM), "1 destroyed")
+	w.requireEmptyPlan()
 	require.Equal(t, []string{"vm"}, readSpec[*model.LoadBalancerSpec](i, model.KindLoadBalancer, "www").Backends)
 	floatingIP := readSpec[*model.FloatingIPSpec](i, model.KindFloatingIP, "vm")
 	require.Equal(t, "vm", floatingIP.Attachment)
@@ -244,9 +247,7 @@ func TestBackendByNameReturnsInSecondApply(t *testing.T) {
 	w := i.newWorkspace()
 	hcl := publicVPC + attachment("vm", `tier = "web"`) + loadBalancer("backends = [ovnvpc_attachment.vm.name]")
 	w.apply(hcl)
-	hcl = edit(t, hcl, `tier = "web"`, `tier = "db"`)
-	w.configure(hcl)
-	require.Contains(t, w.expect(0, "apply", "-auto-approve"), "It was removed from: LoadBalancer shop/www")
+	require.Contains(t, w.expect(0, "apply", "-auto-approve", replaceVM), "It was removed from: LoadBalancer shop/www")
 	w.apply(hcl)
 	require.Equal(t, []string{"vm"}, readSpec[*model.LoadBalancerSpec](i, model.KindLoadBalancer, "www").Backends)
 }
@@ -270,11 +271,12 @@ func TestReplacingNextHopNeedsReplaceTriggeredBy(t *testing.T) {
 	vm := attachment("vm", `tier = "web"`, `allowed_addresses = ["172.16.0.0/16"]`)
 	w.apply(publicVPC + vm + inShop(model.KindRoute, "office", route...))
 
-	moved := publicVPC + edit(t, vm, `"web"`, `"db"`)
-	out := w.fail(moved+inShop(model.KindRoute, "office", route...), "apply", "-auto-approve")
+	out := w.fail(publicVPC+vm+inShop(model.KindRoute, "office", route...), "apply", "-auto-approve", replaceVM)
 	require.Regexp(t, `in use.* set replace_triggered_by on its users`, out)
 	route = append(route, "lifecycle { replace_triggered_by = [ovnvpc_attachment.vm.id] }")
-	w.apply(moved + inShop(model.KindRoute, "office", route...))
+	w.configure(publicVPC + vm + inShop(model.KindRoute, "office", route...))
+	w.expect(0, "apply", "-auto-approve", replaceVM)
+	w.requireEmptyPlan()
 }
 
 func TestPortForwardReturnsToGatewayAddress(t *testing.T) {
@@ -308,7 +310,7 @@ func TestRenamedTierReplacesItsAttachments(t *testing.T) {
 	require.Equal(t, "front", readSpec[*model.AttachmentSpec](i, model.KindAttachment, "vm").Tier)
 }
 
-func TestReplacementIsPreviewed(t *testing.T) {
+func TestMoveIsPreviewed(t *testing.T) {
 	testflag.LongOnly(t)
 	t.Parallel()
 	w := newInstallation(t).newWorkspace()
@@ -320,7 +322,7 @@ func TestReplacementIsPreviewed(t *testing.T) {
 	require.NotContains(t, w.preview(twoTiers+attachment("vm", `tier = "db"`, `interface_id = "shop/vm"`)), "No preview")
 	require.Contains(t, w.fail(twoTiers+attachment("vm", `tier = "db"`, `interface_id = "other"`), "plan"), "needs the role operator")
 
-	t.Log("the pending replacement does not prevent a destroy")
+	t.Log("the pending move does not prevent a destroy")
 	w.configure(twoTiers + attachment("vm", `tier = "db"`))
 	w.expect(0, "destroy", "-auto-approve")
 }

@@ -208,9 +208,23 @@ func (r *kindResource) plan(config, prior values) values {
 		if slices.Contains(replaced, o.id) {
 			before = nil
 		}
+		if before == nil && o.kind == model.KindTier {
+			before = findRenamedTier(prior, o.values)
+		}
 		planned[mapKeyOf(o.kind)].(values)[o.id.Name] = o.plan(o.id, o.values, before)
 	}
 	return planned
+}
+
+// findRenamedTier returns the tier of a VPC's state that has the prefixes of a new tier, or nil. The new tier keeps its gateways.
+func findRenamedTier(prior, tier values) values {
+	byName, _ := prior[mapKeyOf(model.KindTier)].(values)
+	for _, member := range byName {
+		if old, isObject := member.(values); isObject && isEqual(old["cidrs"], tier["cidrs"]) {
+			return old
+		}
+	}
+	return nil
 }
 
 // withoutMembers returns a VPC's own attributes. An unknown value in a member would otherwise make the

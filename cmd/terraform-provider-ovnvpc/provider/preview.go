@@ -217,6 +217,9 @@ func (p *preview) listSeparateUsers(stored *model.Graph, removed []model.ID) (us
 // reportPlan reports a successful preview. If it is incomplete, a violation may be gone by the time of the apply.
 func (p *preview) reportPlan(plan *api.Plan, isIncomplete bool) {
 	for _, d := range plan.Diagnostics {
+		if d.Code == diag.CodeProtected {
+			continue // the preview is that of an apply, but Update names its one resource, and so needs no approval
+		}
 		if d.Code == diag.CodeExpectation && !isIncomplete {
 			d.Severity = diag.LevelError
 		}

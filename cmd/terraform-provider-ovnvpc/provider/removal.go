@@ -112,7 +112,9 @@ func (r *kindResource) followUpdate(config, prior values, isReplaced bool, out *
 	// A resource with a new name may have create_before_destroy, so only a replacement with the same name needs its users gone.
 	usesReplaced := slices.ContainsFunc(listRequired(before), func(to model.ID) bool { return u.replaced[to] == to })
 	mustGo := u.users[id] || usesReplaced
-	if mustGo && !isReplaced && isReplaceable(before) {
+
+	// A guest that leaves a removed tier cannot wait for step 3 either, so its move becomes a replacement.
+	if mustGo && (isReplaceable(before) || model.ChangesTier(before, after)) {
 		isReplaced = true
 	}
 

@@ -64,20 +64,28 @@ type revision struct {
 	Previous []byte `json:"previous,omitempty"` // gzip of a JSON object from IDs to storedVersions
 }
 
-// storedVersion is the version of a resource before it was updated or deleted.
+// Undo has the data to undo a revision.
+type Undo struct {
+	// Previous has the old versions of the updated and deleted Versioned resources.
+	Previous []*model.Resource
+	// Moves has the Runtime resources that the change has moved. They can be many, so the entry only counts them.
+	Moves map[model.ID]model.Move
+}
+
+// storedVersion is the version of a resource before it was updated or deleted. For a Runtime resource, only Move is set.
 type storedVersion struct {
-	Stored    json.RawMessage `json:"stored"`
+	Stored    json.RawMessage `json:"stored,omitempty"`
 	Manager   string          `json:"manager,omitempty"`
 	Request   string          `json:"request,omitempty"`
 	Ownership string          `json:"ownership,omitempty"` // see model.ParseOwnership
 
 	Consent model.FormerConsent `json:"consent,omitzero"`
+	Move    *model.Move         `json:"move,omitempty"`
 }
 
 // Append adds a revision and swaps the VPC's head, which serializes the changes
-// to its structure (concurrency rule 4). previous holds the old versions of the updated and
-// deleted resources. Append returns the entry with Number, Summary and NoRollbackReason set.
-func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, previous []*model.Resource) (api.HistoryEntry, error) {
+// to its structure (concurrency rule 4). It returns the entry with Number, Summary and NoRollbackReason set.
+func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, undo Undo) (api.HistoryEntry, error) {
 	var h head
 	if !b.Get(store.HeadKey(vpc), &h) || h.Number < 1 || h.Number >= math.MaxInt32 {
 		// The VPC is new, or its head is lost or corrupt. Start a new history.
@@ -89,9 +97,13 @@ func Append(b *store.Batch, vpc, operationID string, entry api.HistoryEntry, pre
 	}
 
 	entry.Number = h.Number + 1
-	entry.Summary = summarize(entry.Changes)
+	changes := slices.Clone(entry.Changes)
+	for id := range undo.Moves {
+		changes = append(changes, api.ResourceChange{Action: api.ActionUpdate, Kind: id.Kind})
+	}
+	entry.Summary = summarize(changes)
 
-	versions, err := compress(previous)
+	versions, err := compress(undo)
 	if err != nil {
 		return entry, fmt.Errorf("encoding a revision: %w", err)
 	}
@@ -148,18 +160,27 @@ func summarize(changes []api.ResourceChange) string {
 	return strings.Join(parts, " ")
 }
 
-func compress(resources []*model.Resource) ([]byte, error) {
-	if len(resources) == 0 {
+func compress(undo Undo) ([]byte, error) {
+	if len(undo.Previous)+len(undo.Moves) == 0 {
 		return nil, nil
 	}
 
 	versions := map[string]storedVersion{}
-	for _, r := range resources {
+	for id, move := range undo.Moves {
+		versions[id.String()] = storedVersion{Move: &move}
+	}
+	for _, r := range undo.Previous {
 		stored, err := model.MarshalStored(r)
 		if err != nil {
 			return nil, err
 		}
-		versions[r.ID().String()] = storedVersion{stored, r.Manager, r.Request, r.Ownership.Marshal(), r.State.Former}
+		versions[r.ID().String()] = storedVersion{
+			Stored:    stored,
+			Manager:   r.Manager,
+			Request:   r.Request,
+			Ownership: r.Ownership.Marshal(),
+			Consent:   r.State.Former,
+		}
 	}
 
 	var buffer bytes.Buffer

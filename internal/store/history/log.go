@@ -58,7 +58,7 @@ func (r revision) isValid(vpc string, number int) bool {
 			return false
 		}
 	}
-	hasContent := len(r.Changes) > 0 || len(r.Dropped) > 0 || r.NoRollbackReason != ""
+	hasContent := len(r.Changes) > 0 || len(r.Dropped) > 0 || len(r.Previous) > 0 || r.NoRollbackReason != ""
 	return r.Number == number && hasContent
 }
 
@@ -71,8 +71,8 @@ func (l *Log) Newest() api.HistoryEntry {
 }
 
 // StateAt returns the snapshot's graph with the VPC's structure as it was after
-// change number. State 0 precedes the VPC. Runtime resources are unchanged. It
-// returns an *api.InvalidError if the state is not available.
+// change number. State 0 precedes the VPC. Runtime resources are unchanged, except that the
+// recorded moves are undone. It returns an *api.InvalidError if the state is not available.
 func (l *Log) StateAt(number int) (*model.Graph, error) {
 	undo := l.Newest().Number - number
 	if len(l.Entries) == 0 || undo < 0 || undo > len(l.Entries) {
@@ -81,7 +81,7 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 
 	state := l.current.Clone()
 	for i, entry := range l.Entries[:undo] {
-		if err := undoEntry(state, entry, l.previous[i]); err != nil {
+		if err := l.undoEntry(state, entry, l.previous[i]); err != nil {
 			return nil, l.Errorf("revision %d is not available, because revision %d cannot be undone: %s", number, entry.Number, err)
 		}
 	}
@@ -150,13 +150,35 @@ func (l *Log) Errorf(format string, args ...any) error {
 		"see ovn-vpc history "+l.VPC)})
 }
 
-func undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) error {
+// PendingMoves returns the moves that the unconfirmed change has recorded. BeforePending must have succeeded.
+func (l *Log) PendingMoves() map[model.ID]model.Move {
+	versions, _ := decompress(l.previous[l.Newest().Number-l.Unconfirmed.Number]) // BeforePending has decoded them
+	return l.listMoves(versions)
+}
+
+func (l *Log) listMoves(versions map[string]storedVersion) map[model.ID]model.Move {
+	moves := map[model.ID]model.Move{}
+	for text, version := range versions {
+		if id, ok := model.ParseID(text); ok && id.Scope() == l.VPC && version.Move != nil {
+			moves[id] = *version.Move
+		}
+	}
+	return moves
+}
+
+func (l *Log) undoEntry(state *model.Graph, entry api.HistoryEntry, previous []byte) error {
 	if entry.NoRollbackReason != "" {
 		return errors.New(entry.NoRollbackReason)
 	}
 	versions, err := decompress(previous)
 	if err != nil {
 		return err
+	}
+
+	for id, move := range l.listMoves(versions) {
+		if r := state.Get(id); r != nil {
+			state.Put(move.Undo(r))
+		}
 	}
 
 	for _, c := range entry.Changes {

@@ -137,6 +137,8 @@
     - {chassis: hv2, migratingTo: null}
     - {chassis: null, migratingTo: null, plug: null}
     - {chassis: hv1, plug: {type: tap, name: tap$N}}
+    - {tier: web, addresses: null}
+    - {tier: db, addresses: null}
     - {hostname: guest}
     - {hostname: null}
     - {interfaceID: port-$N}

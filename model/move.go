@@ -1,0 +1,174 @@
+package model
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/ovn-vpc/ovn-vpc/model/ipam"
+	"github.com/ovn-vpc/ovn-vpc/model/iputil"
+)
+
+// This file handles the addresses of resources whose tier changes under them:
+//
+//	CHANGE                                       ADDRESSES THAT THE DOCUMENT OMITS
+//	a guest names another tier                   are replaced by addresses of that tier
+//	a tier is renamed, and keeps its prefixes    stay, because the new tier has them
+//	a tier loses all IPv6 prefixes               are released if they are IPv6 and derived
+//	a tier loses any other prefix                stay, so validation rejects the change
+//
+// A rename is no operation of its own. One change deletes a tier, creates another, and moves the guests.
+
+// Placement is the part of an attachment that has to fit its tier.
+type Placement struct {
+	Tier       string       `json:"tier"`
+	Addresses  []netip.Addr `json:"addresses"`
+	IPFamilies []IPFamily   `json:"ipFamilies,omitempty"`
+}
+
+func (s *AttachmentSpec) placement() Placement { return Placement{s.Tier, s.Addresses, s.IPFamilies} }
+
+func (p Placement) equal(other Placement) bool {
+	return p.Tier == other.Tier && slices.Equal(p.Addresses, other.Addresses) && slices.Equal(p.IPFamilies, other.IPFamilies)
+}
+
+// Move is a change of an attachment's Placement. A revision stores it as JSON, so that a rollback can undo it.
+type Move struct {
+	From Placement `json:"from"`
+	To   Placement `json:"to"`
+}
+
+// FindMove returns the move of an attachment between two states. The attachment must change its tier, or change its
+// addresses while its tier gains or loses IPv6. In both cases, the old tiers cannot come back without the old placement.
+func FindMove(id ID, before, after View) (Move, bool) {
+	if id.Kind != KindAttachment {
+		return Move{}, false
+	}
+	old := before.Get(id)
+	r := after.Get(id)
+	if old == nil || r == nil {
+		return Move{}, false
+	}
+
+	move := Move{From: old.Spec.(*AttachmentSpec).placement(), To: r.Spec.(*AttachmentSpec).placement()}
+	if move.From.equal(move.To) {
+		return Move{}, false
+	}
+
+	tier := r.siblingID(KindTier, move.To.Tier)
+	changesIPv6 := hasIPv6(before.Get(tier)) != hasIPv6(after.Get(tier))
+	return move, ChangesTier(old, r) || changesIPv6
+}
+
+// Undo returns an attachment with its placement from before the move. It returns r itself if r is nil, or is not where the
+// move has left it. The zero Move thus undoes nothing.
+func (m Move) Undo(r *Resource) *Resource {
+	if r == nil || r.Kind != KindAttachment || !r.Spec.(*AttachmentSpec).placement().equal(m.To) {
+		return r
+	}
+
+	spec := *r.Spec.(*AttachmentSpec)
+	spec.Tier = m.From.Tier
+	spec.Addresses = m.From.Addresses
+	spec.IPFamilies = m.From.IPFamilies
+	return r.WithSpec(&spec)
+}
+
+// ChangesTier reports whether a change gives an attachment another tier. Either resource may be nil, or of another kind.
+func ChangesTier(before, after *Resource) bool {
+	if before == nil || after == nil || after.Kind != KindAttachment {
+		return false
+	}
+	return before.Spec.(*AttachmentSpec).Tier != after.Spec.(*AttachmentSpec).Tier
+}
+
+// LeavesAddresses is like ChangesTier, but the attachment must also give up an address. In a renamed tier, it does not.
+func LeavesAddresses(before, after *Resource) bool {
+	if !ChangesTier(before, after) {
+		return false
+	}
+	isLost := func(addr netip.Addr) bool { return !slices.Contains(after.Spec.(*AttachmentSpec).Addresses, addr) }
+	return slices.ContainsFunc(before.Spec.(*AttachmentSpec).Addresses, isLost)
+}
+
+// PrepareForTier returns the resource to which a patch applies if it sets spec.tier. The stored addresses of an
+// attachment would count as fixed, and another tier would reject them. Other kinds stay as they are.
+func (r *Resource) PrepareForTier(tier string) *Resource {
+	stored, isAttachment := r.Spec.(*AttachmentSpec)
+	if !isAttachment || stored.Tier == tier {
+		return r
+	}
+
+	spec := *stored
+	spec.Addresses = nil
+	return r.WithSpec(&spec)
+}
+
+// isLeftBehind reports whether r has entered the named tier in this change, and that tier lacks an inherited address.
+// If r was in the tier before, the address stays. A mistyped prefix must not renumber the tier's guests.
+func (a *Allocator) isLeftBehind(r *Resource, tierName string, addr netip.Addr) bool {
+	tier := a.View.Get(r.siblingID(KindTier, tierName))
+	if tier == nil || tier.Spec.(*TierSpec).hasHostAddress(addr) {
+		return false
+	}
+
+	old := a.Previous(r.ID())
+	isSameTier := func(ref Ref) bool { return ref.Field == "spec.tier" && ref.To == tier.ID() }
+	return old != nil && !slices.ContainsFunc(old.Refs(), isSameTier)
+}
+
+// hasMovedAway reports whether a guest has taken the default MAC of a released address to another tier.
+// If a new guest got that MAC together with the address, the first guest could not move back.
+func (a *Allocator) hasMovedAway(tier ID, addr netip.Addr, mac MAC) bool {
+	if _, isReleased := a.Released(tier)[addr.String()]; !isReleased || tier.Kind != KindTier {
+		return false
+	}
+
+	view := WithoutPreconditions(a.View) // a MAC need only be unique in its tier
+	hasMAC := func(other *Resource) bool { return len(view.Holders(macClaim(other.ID(), mac))) > 0 }
+	return slices.ContainsFunc(List(view, tier.VPC, KindTier), hasMAC)
+}
+
+// hasIPv6 reports whether r, which may be nil, is a tier with an IPv6 prefix.
+func hasIPv6(r *Resource) bool {
+	return r != nil && r.Kind == KindTier && len(r.Spec.(*TierSpec).ipv6Prefixes()) > 0
+}
+
+// LosesIPv6 reports whether a change removes the last IPv6 prefix of a tier. Either resource may be nil, or of another kind.
+func LosesIPv6(before, after *Resource) bool {
+	return after != nil && hasIPv6(before) && !hasIPv6(after)
+}
+
+// WithoutDerivedIPv6 returns an attachment without the IPv6 addresses that follow from its IPv4 address or its MAC,
+// if the change from oldTier to tier removes IPv6. Otherwise, and for other kinds, it returns r itself.
+//
+// A record does not say whether a user has chosen an address, but a derived address needs no choice. It still stays if the
+// attachment asks for IPv6 or has no IPv4 address, or if written has it. written is the resource in the input, or nil.
+func (r *Resource) WithoutDerivedIPv6(written, oldTier, tier *Resource) *Resource {
+	stored, isAttachment := r.Spec.(*AttachmentSpec)
+	if !isAttachment || !LosesIPv6(oldTier, tier) || stored.Tier != tier.Metadata.Name {
+		return r
+	}
+	ipv4 := IPv4.findFirst(stored.Addresses)
+	if !ipv4.IsValid() || slices.Contains(stored.IPFamilies, IPv6) {
+		return r
+	}
+
+	old := oldTier.Spec.(*TierSpec)
+	isReleased := func(addr netip.Addr) bool {
+		subnet := iputil.FindPrefix(old.CIDRs, addr)
+		isWritten := written != nil && slices.Contains(written.Spec.(*AttachmentSpec).Addresses, addr)
+		if subnet < 0 || isWritten {
+			return false
+		}
+		embedded, _ := ipam.Embed(old.CIDRs[subnet], ipv4)
+		formed, _ := old.SLAACAddress(stored.MAC)
+		return addr == embedded || addr == formed
+	}
+	if !slices.ContainsFunc(stored.Addresses, isReleased) {
+		return r
+	}
+
+	spec := *stored
+	spec.Addresses = slices.DeleteFunc(slices.Clone(stored.Addresses), isReleased)
+	return r.WithSpec(&spec)
+}

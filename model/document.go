@@ -26,16 +26,17 @@ type DocumentMetadata struct {
 
 // Managers is the form of Resource.Manager and Resource.Ownership in an exported document.
 type Managers struct {
-	Creator  string       `json:"creator,omitempty" doc:"Manager that created the resource. Default: the manager of the apply."`
-	ListedBy []string     `json:"listedBy,omitempty" doc:"Up to 16 managers whose files list the resource. The prune of the last one deletes it. Default: none."`
-	Fields   []FieldOwner `json:"fields,omitempty" doc:"The fields that an apply would otherwise keep, and the managers whose files have set them. Default: none."`
+	Creator   string       `json:"creator,omitempty" doc:"Manager that created the resource. Default: the manager of the apply."`
+	ListedBy  []string     `json:"listedBy,omitempty" doc:"Up to 16 managers whose files list the resource. The prune of the last one deletes it. Default: none."`
+	Fields    []FieldOwner `json:"fields,omitempty" doc:"The fields that an apply would otherwise keep, and the managers whose files have set them. Default: none."`
+	Tentative bool         `json:"tentative,omitempty" doc:"If true, an apply without a manager name has created the resource, and no prune has listed it since. The prune of a named manager then takes the resource over. Default: false."`
 }
 
 // CopyTo sets the Manager and Ownership of a resource. It does nothing if m is nil.
 func (m *Managers) CopyTo(r *Resource) {
 	if m != nil {
 		r.Manager = m.Creator
-		r.Ownership = &Ownership{ListedBy: m.ListedBy, Fields: m.Fields}
+		r.Ownership = &Ownership{ListedBy: m.ListedBy, Fields: m.Fields, IsTentative: m.Tentative}
 	}
 }
 
@@ -48,7 +49,7 @@ func NewDocument(r *Resource) Document {
 func NewExportedDocument(r *Resource) Document {
 	o := r.ownership()
 	d := NewDocument(r)
-	d.Metadata.Managers = &Managers{Creator: r.Manager, ListedBy: o.ListedBy, Fields: o.Fields}
+	d.Metadata.Managers = &Managers{Creator: r.Manager, ListedBy: o.ListedBy, Fields: o.Fields, Tentative: o.IsTentative}
 	return d
 }
 

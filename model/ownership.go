@@ -16,6 +16,8 @@ import (
 const (
 	// ManagerPattern matches the name of a manager.
 	ManagerPattern = `^[A-Za-z0-9][A-Za-z0-9._/@:-]{0,62}$`
+	// CLIManager is the default manager of the command line.
+	CLIManager = "cli"
 	// CreateManager is the default manager of "ovn-vpc create".
 	CreateManager = "cli-create"
 	// ServerManager is the default manager of the REST API.
@@ -26,6 +28,12 @@ const (
 	// maxFieldOwners leaves room for every manager to set every kept field of a kind.
 	maxFieldOwners = 5 * MaxManagers
 )
+
+// IsDefaultManager reports whether a manager is one that a caller gets without choosing a name. Such a manager
+// can stand for the files of many people. All other managers are called named managers.
+func IsDefaultManager(name string) bool {
+	return name == CLIManager || name == CreateManager || name == ServerManager
+}
 
 // Ownership records what the files of each manager have said about a resource, like managedFields in Kubernetes.
 // An apply needs it to tell what a file has dropped from what the file never had. Suppose that an attachment
@@ -45,6 +53,10 @@ type Ownership struct {
 	ListedBy []string `json:"listedBy,omitempty"`
 	// Fields has the KeptUnlessOwned fields whose present values come from files.
 	Fields []FieldOwner `json:"fields,omitempty"`
+	// IsTentative is set if an apply of a default manager has created the resource, and no prune has listed it since.
+	// The prune of a named manager then replaces the default manager. Suppose that Alice applies a new file by
+	// hand before she commits it. If "cli" kept listing the resources, her pipeline could never delete them.
+	IsTentative bool `json:"tentative,omitempty"`
 }
 
 // FieldOwner says that the files of a manager have set a field.
@@ -58,7 +70,7 @@ func (o *Ownership) Equal(other *Ownership) bool {
 	if o == nil || other == nil {
 		return o == other
 	}
-	return slices.Equal(o.ListedBy, other.ListedBy) && slices.Equal(o.Fields, other.Fields)
+	return slices.Equal(o.ListedBy, other.ListedBy) && slices.Equal(o.Fields, other.Fields) && o.IsTentative == other.IsTentative
 }
 
 // withOwnership returns a copy of r with a normalized copy of o. Nobody owns a field that has its default value.
@@ -81,6 +93,7 @@ func (r *Resource) withOwnership(o Ownership) *Resource {
 
 	owned.Ownership.Fields = slices.Compact(fields)
 	owned.Ownership.ListedBy = slices.Compact(slices.Sorted(slices.Values(o.ListedBy)))
+	owned.Ownership.IsTentative = o.IsTentative && slices.ContainsFunc(o.ListedBy, IsDefaultManager)
 	return &owned
 }
 
@@ -89,7 +102,10 @@ func (r *Resource) ownership() Ownership {
 	if r.Ownership == nil {
 		return Ownership{}
 	}
-	return Ownership{ListedBy: slices.Clone(r.Ownership.ListedBy), Fields: slices.Clone(r.Ownership.Fields)}
+	o := *r.Ownership
+	o.ListedBy = slices.Clone(o.ListedBy)
+	o.Fields = slices.Clone(o.Fields)
+	return o
 }
 
 func (o Ownership) listOwners(f keptField) (owners []FieldOwner) {
@@ -104,6 +120,23 @@ func (o Ownership) listOwners(f keptField) (owners []FieldOwner) {
 // IsListedBy reports whether the files of a manager list the resource.
 func (r *Resource) IsListedBy(manager string) bool {
 	return r.Ownership != nil && slices.Contains(r.Ownership.ListedBy, manager)
+}
+
+// HasOtherNamedManager reports whether a named manager other than the given one lists the resource.
+func (r *Resource) HasOtherNamedManager(manager string) bool {
+	return slices.ContainsFunc(r.ownership().ListedBy, func(name string) bool { return name != manager && !IsDefaultManager(name) })
+}
+
+// DescribeValuesNotSetBy returns those of the KeptFieldsInUse that the files of a manager have not set,
+// each with its value in JSON, such as `chassis: "hv1"`.
+func (r *Resource) DescribeValuesNotSetBy(manager string) (values []string) {
+	for _, f := range keptFields()[r.Kind] {
+		if !f.hasDefault(r) && !slices.Contains(r.ownership().Fields, FieldOwner{f.name, manager}) {
+			value, _ := json.Marshal(f.valueIn(r.Spec).Interface()) // every spec can be encoded
+			values = append(values, f.name+": "+string(value))
+		}
+	}
+	return values
 }
 
 // WithoutManager returns a copy of the resource that the files of a manager no longer list.
@@ -122,7 +155,8 @@ func (r *Resource) Restore(old *Resource) *Resource {
 		return r.withOwnership(r.ownership())
 	}
 
-	o := Ownership{ListedBy: old.ownership().ListedBy}
+	o := old.ownership()
+	o.Fields = nil
 	for _, f := range keptFields()[r.Kind] {
 		origin := r
 		if f.isEqual(r, old) {
@@ -142,6 +176,10 @@ func (r *Resource) Overwrite(old *Resource) *Resource {
 // Apply returns the resource to store if a manager applies the input r. old is nil for a new resource. With adopt, the
 // manager lists an existing resource too, and owns all fields that r sets, even those that already had their values.
 func (r *Resource) Apply(old *Resource, manager string, adopt bool) *Resource {
+	if adopt && old != nil && !IsDefaultManager(manager) {
+		old = old.withoutTentativeManagers()
+	}
+
 	merged := r.keepOmittedIf(old, func(f keptField) bool {
 		isOnlyOwner := slices.Equal(old.ownership().listOwners(f), []FieldOwner{{f.name, manager}})
 		return !isOnlyOwner
@@ -152,6 +190,7 @@ func (r *Resource) Apply(old *Resource, manager string, adopt bool) *Resource {
 	isExported := r.Ownership != nil
 	if adopt || old == nil && !isExported {
 		o.ListedBy = append(o.ListedBy, manager)
+		o.IsTentative = !adopt && IsDefaultManager(manager)
 	}
 
 	for _, f := range keptFields()[r.Kind] {
@@ -165,6 +204,17 @@ func (r *Resource) Apply(old *Resource, manager string, adopt bool) *Resource {
 		}
 	}
 	return merged.withOwnership(o)
+}
+
+// withoutTentativeManagers returns r without the default managers that list it, if Ownership.IsTentative is set.
+func (r *Resource) withoutTentativeManagers() *Resource {
+	o := r.ownership()
+	for _, name := range o.ListedBy {
+		if o.IsTentative && IsDefaultManager(name) {
+			r = r.WithoutManager(name)
+		}
+	}
+	return r
 }
 
 // Marshal returns the stored form of an ownership, which may be nil. It is never empty.

@@ -1,6 +1,10 @@
 package model
 
 import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -13,6 +17,10 @@ type Set struct {
 	// AnalyzeWithPrune makes Reach, Exposure, Verify and Trace evaluate the state after an apply with prune.
 	// Apply and Plan ignore the field, because they have a parameter for that.
 	AnalyzeWithPrune bool
+	// PruneIn has patterns for the VPCs in which the set is all that its manager has, such as "shop" or "shop-*".
+	// A prune then also covers the matching VPCs in which the set has no resources, if the caller may view them.
+	// The syntax is that of [path.Match]; see [CheckPruneIn]. Without a prune, the field is ignored.
+	PruneIn []string
 
 	byID map[ID]*Resource
 }
@@ -38,6 +46,34 @@ func (s *Set) VPCs() []string {
 		}
 	}
 	return sortedKeys(names)
+}
+
+// IsCompleteIn reports whether a pattern of PruneIn matches a VPC.
+func (s *Set) IsCompleteIn(vpc string) bool {
+	return slices.ContainsFunc(s.PruneIn, func(pattern string) bool {
+		matches, _ := path.Match(pattern, vpc) // CheckPruneIn reports the error
+		return matches
+	})
+}
+
+// maxPruneInBytes limits the patterns of Set.PruneIn, with a comma between them. It is the limit of a query parameter.
+const maxPruneInBytes = 4096
+
+var vpcPatternRegexp = regexp.MustCompile(`^[a-z0-9*?^\[\]-]+$`)
+
+// CheckPruneIn returns an error if one of the patterns for Set.PruneIn is malformed, or has a character
+// that no VPC's name has. Such a pattern would match nothing, so the prune would miss a removal.
+func CheckPruneIn(patterns []string) error {
+	if len(strings.Join(patterns, ",")) > maxPruneInBytes {
+		return fmt.Errorf("the patterns exceed %d bytes (use a common prefix, such as shop-*)", maxPruneInBytes)
+	}
+
+	for _, pattern := range patterns {
+		if _, err := path.Match(pattern, ""); err != nil || !vpcPatternRegexp.MatchString(pattern) {
+			return fmt.Errorf("%s is not a pattern for VPC names (use a name such as shop, or a pattern such as shop-*)", diag.Quote(pattern))
+		}
+	}
+	return nil
 }
 
 // Relocate points a diagnostic at the files that the set was loaded from. Clients use it on the

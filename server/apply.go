@@ -4,9 +4,11 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/auth"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/problem"
@@ -17,6 +19,7 @@ func (s *Server) addApplyRoutes(routes *router) {
 	planParams := []*huma.Param{
 		queryParam("prune", "in the VPCs of the documents, delete the resources that this manager's documents listed before "+
 			"and now omit, unless another manager's still list them; the manager then lists all resources in the documents", boolSchema()),
+		pruneInParam(),
 		managerParam(),
 		queryParam("createOnly", "fail with 409 if any of the documents' resources exists", boolSchema()),
 		queryParam("delete", "resources in the VPCs of the documents to delete in the same transaction, whatever their manager; "+
@@ -67,6 +70,31 @@ func (s *Server) addApplyRoutes(routes *router) {
 	})
 }
 
+func pruneInParam() *huma.Param {
+	return queryParam("pruneIn", "comma-separated patterns of the VPCs in which the documents are all that this manager has; "+
+		"the prune also covers the matching VPCs without documents, if the caller may view them; implies prune",
+		&huma.Schema{Type: huma.TypeString, MinLength: new(1), Examples: []any{"shop,shop-*"}})
+}
+
+// prunes reports whether the query asks for a prune.
+func (c *requestContext) prunes() bool { return c.boolParam("prune") || c.stringParam("pruneIn") != "" }
+
+// parsePruneIn returns the patterns of the parameter pruneIn, if there is one.
+func (c *requestContext) parsePruneIn() ([]string, error) {
+	if c.stringParam("pruneIn") == "" {
+		return nil, nil
+	}
+	if c.query["prune"] == false {
+		return nil, problem.New(problem.Malformed, "query parameter pruneIn cannot be combined with prune=false")
+	}
+
+	patterns := strings.Split(c.stringParam("pruneIn"), ",")
+	if err := model.CheckPruneIn(patterns); err != nil {
+		return nil, problem.New(problem.Malformed, "invalid query parameter pruneIn: %s", err)
+	}
+	return patterns, nil
+}
+
 func yesParam() *huma.Param {
 	return queryParam("yes", "approve a prune or a cascading rollback that deletes attachments or floating IPs, or releases public "+
 		"addresses, and an apply or a rollback that moves guests, in a VPC with deletionProtection; "+
@@ -113,7 +141,7 @@ func (s *Server) handlePlan(c *requestContext) (*response, error) {
 		e.ConnectionCheck = api.ReportConnections
 	}
 
-	p, err := e.Plan(c, set, c.boolParam("prune"))
+	p, err := e.Plan(c, set, c.prunes())
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +170,7 @@ func (s *Server) handleApply(c *requestContext) (*response, error) {
 		return nil, err
 	}
 
-	result, err := e.Apply(c, set, c.boolParam("prune"), api.WaitNone)
+	result, err := e.Apply(c, set, c.prunes(), api.WaitNone)
 	if result != nil {
 		result.Diagnostics = append(diags, result.Diagnostics...)
 	}

@@ -103,9 +103,12 @@ func TestOnlyBulkRoutesWarnAboutPrune(t *testing.T) {
 func TestPruneNamesResourcesOfOtherManagers(t *testing.T) {
 	f := newFixture(t, sandbox.Options{NoNorthd: true})
 	f.createShop()
+	f.adoptAll("shop")
 	const vpc = `{"apiVersion": "ovn-vpc/v1", "kind": "VPC", "metadata": {"name": "shop"}, "spec": {"cidrs": ["10.10.0.0/16"]}}`
+	stored := f.request("GET", "/v1/resources?vpc=shop", "").requireStatus(200).text
 
 	for _, path := range []string{"/v1/plan?manager=git&prune=true", "/v1/apply?manager=git&prune=true"} {
+		f.request("POST", "/v1/apply?manager=git&prune=true", stored).requireStatus(200)
 		text := f.request("POST", path, vpc).requireStatus(200).text
 		require.Contains(t, text, `"code": "not-pruned"`)
 		require.Contains(t, text, `other managers: ACL shop/open of server, Tier shop/web of server"`)
@@ -118,6 +121,37 @@ func TestPruneNamesResourcesOfOtherManagers(t *testing.T) {
 
 	advised := "/v1/apply?manager=git&prune=true&delete=ACL/shop/open,Tier/shop/web"
 	require.NotContains(t, f.request("POST", advised, vpc).requireStatus(200).text, "not-pruned")
+}
+
+func TestPruneInCoversTheVPCsThatTheCallerMayView(t *testing.T) {
+	f := newTenancy(t)
+	const none = `{"items": []}`
+	acl := func(vpc string) string {
+		return `{"apiVersion": "ovn-vpc/v1", "kind": "ACL", "metadata": {"name": "own", "vpc": "` + vpc + `"}, "spec": {}}`
+	}
+	f.requestAs("root", "PUT", "/v1/vpcs/blue", vpcDocument("blue", "")).requireStatus(201)
+	f.requestAs("root", "POST", "/v1/apply?manager=ci", `{"items": [`+acl("red")+`,`+acl("blue")+`]}`).requireStatus(200)
+
+	// Another tenant uses the same manager name. That neither blocks a prune, nor shows in a response.
+	f.requestAs("tenant", "POST", "/v1/apply?manager=ci&prune=true", acl("red")).requireStatus(200)
+	rejection := f.requestAs("tenant", "POST", "/v1/apply?manager=ci&prune=true", none).requireProblem(422, "invalid")
+	require.Contains(t, rejection.Detail, "ACL red/own")
+	require.NotContains(t, rejection.Detail, "blue")
+
+	for _, query := range []string{"pruneIn=", "pruneIn=red,", "pruneIn=%5B", "pruneIn=red&prune=false"} {
+		f.requestAs("tenant", "POST", "/v1/apply?manager=ci&"+query, none).requireProblem(400, "malformed")
+	}
+	f.requestAs("tenant", "POST", "/v1/apply?manager=ci&pruneIn=red", "").requireProblem(422, "invalid")
+	f.requestAs("viewer", "POST", "/v1/apply?manager=ci&pruneIn=red", none).requireProblem(403, "forbidden")
+
+	planned := f.requestAs("viewer", "POST", "/v1/plan?manager=ci&pruneIn=*", none).requireStatus(200)
+	applied := f.requestAs("tenant", "POST", "/v1/apply?manager=ci&pruneIn=*", none).requireStatus(200)
+	for _, r := range []reply{planned, applied} {
+		require.Equal(t, 1, strings.Count(r.text, `"action": "delete"`))
+		require.NotContains(t, r.text, "blue")
+	}
+	f.requestAs("root", "GET", redPath+"/acls/own", "").requireStatus(404)
+	f.requestAs("root", "GET", "/v1/vpcs/blue/acls/own", "").requireStatus(200)
 }
 
 func TestBulkRoutesRejectInvalidInput(t *testing.T) {

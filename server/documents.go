@@ -95,9 +95,13 @@ func (c *requestContext) loadDocuments(role auth.Role, data []byte) (*model.Set,
 	if diags.HasFatal() {
 		return nil, nil, loadError(diags)
 	}
-	if c.boolParam("prune") {
+
+	if c.prunes() {
 		diags = manifest.RejectEmpty(diags)
 		set.AnalyzeWithPrune = true
+	}
+	if set.PruneIn, err = c.parsePruneIn(); err != nil {
+		return nil, nil, err
 	}
 
 	for _, r := range set.Resources {
@@ -165,6 +169,7 @@ func (s *Server) rejectInvalid(c *requestContext, set *model.Set, diags diag.Dia
 func analysisPruneParams() []*huma.Param {
 	return []*huma.Param{
 		queryParam("prune", "evaluate the state after an apply of the documents with prune=true, by the same manager", boolSchema()),
+		pruneInParam(),
 		managerParam(),
 	}
 }
@@ -184,9 +189,10 @@ func (s *Server) readAnalysisInput(c *requestContext) (*model.Set, diag.Diagnost
 }
 
 // loadInlineDocuments parses the items field of a request, which the caller must be allowed to
-// view. It returns a nil set if there are no items.
+// view. It returns a nil set if there are no items, except that an empty list is valid input for pruneIn.
 func (s *Server) loadInlineDocuments(c *requestContext, items json.RawMessage) (*model.Set, diag.Diagnostics, error) {
-	if len(items) == 0 || string(items) == "null" || string(items) == "[]" {
+	isUnusedList := string(items) == "[]" && c.stringParam("pruneIn") == ""
+	if len(items) == 0 || string(items) == "null" || isUnusedList {
 		return nil, nil, nil
 	}
 

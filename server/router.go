@@ -277,7 +277,7 @@ func pathParams(pattern string) []*huma.Param {
 }
 
 // addReport adds an analysis at /v1/ID. GET analyzes the stored state, and POST previews documents.
-func (routes *router) addReport(get route, postSummary string) {
+func (routes *router) addReport(get route, postSummary string, postParams ...*huma.Param) {
 	get.method = http.MethodGet
 	get.path = "/v1/" + get.id
 	get.tag = "analysis"
@@ -290,7 +290,7 @@ func (routes *router) addReport(get route, postSummary string) {
 	post.id = get.id + "Documents"
 	post.summary = postSummary
 	post.description = "Like GET, but as if the documents in the body were applied. Nothing is stored."
-	post.params = slices.Concat(get.params, analysisPruneParams())
+	post.params = slices.Concat(get.params, analysisPruneParams(), postParams)
 	post.body = documentsBody()
 	post.problems = problemStatuses(bodyProblems(http.StatusNotFound, http.StatusConflict)...)
 	routes.add(post)

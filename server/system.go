@@ -52,7 +52,7 @@ func serveHealthz(w http.ResponseWriter, _ *http.Request) {
 const readyTimeout = 5 * time.Second
 
 // checkReady returns an error while the server is starting or stopping, or the northbound
-// database is unavailable or not initialized.
+// database is unavailable, not initialized, or in the storage format of a newer version.
 //
 // An election and a reload of the cache are no errors, because they affect all servers together, and a
 // load balancer would have none left. Requests wait for an election, and read the database during a reload.

@@ -74,7 +74,7 @@ func (s *Server) handleTrace(c *requestContext) (*response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if set == nil && c.boolParam("prune") {
+	if set == nil && c.prunes() {
 		return nil, problem.New(problem.Invalid, "prune=true requires documents in items")
 	}
 

@@ -17,7 +17,7 @@ func (s *Server) addVerifyRoutes(routes *router) {
 		params:    []*huma.Param{vpcParam()},
 		responses: responsesWith(schemaOf[api.VerifyReport](routes.doc), http.StatusOK),
 		handle:    s.handleVerify,
-	}, "Verify expectations as if the documents were applied")
+	}, "Verify expectations as if the documents were applied", yesParam())
 }
 
 func (s *Server) handleVerify(c *requestContext) (*response, error) {
@@ -27,8 +27,10 @@ func (s *Server) handleVerify(c *requestContext) (*response, error) {
 	}
 
 	verify := s.previewAnalyzer(c).Verify
-	if c.boolParam("prune") {
-		verify = s.planEngine(c).VerifyApply
+	if c.prunes() {
+		e := s.planEngine(c)
+		e.ApprovePrune = c.boolParam("yes")
+		verify = e.VerifyApply
 	}
 	report, err := verify(c, set, c.stringParam("vpc"))
 	if err != nil {

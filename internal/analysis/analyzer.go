@@ -18,6 +18,8 @@ type Source interface {
 	// as they would be after applying the set, and warnings. With a nil set it
 	// returns the stored state, and an empty vpc means all VPCs.
 	Preview(ctx context.Context, set *model.Set, vpc string) (*model.Graph, diag.Diagnostics, error)
+	// ListVPCs returns the sorted names of the set's VPCs, and of those that its prune covers too.
+	ListVPCs(ctx context.Context, set *model.Set) ([]string, error)
 	// Get returns stored resources with their status.
 	Get(ctx context.Context, f api.Filter) ([]api.Object, error)
 	// FindNeighbor is model.FindNeighbor for the stored resources of all VPCs.
@@ -52,8 +54,8 @@ type Analyzer struct {
 }
 
 // selectVPCs returns the VPCs that a query covers: the named VPC, or else those
-// of the set, or else all.
-func selectVPCs(g *model.Graph, set *model.Set, vpc string) ([]string, error) {
+// of the set and its prune, or else all.
+func (a *Analyzer) selectVPCs(ctx context.Context, g *model.Graph, set *model.Set, vpc string) ([]string, error) {
 	if vpc != model.AllVPCs {
 		if id := model.VPCID(vpc); g.Get(id) == nil {
 			return nil, &api.NotFoundError{ID: id}
@@ -63,7 +65,10 @@ func selectVPCs(g *model.Graph, set *model.Set, vpc string) ([]string, error) {
 
 	var scopes []string
 	if set != nil {
-		scopes = set.VPCs()
+		var err error
+		if scopes, err = a.Source.ListVPCs(ctx, set); err != nil {
+			return nil, err
+		}
 	} else {
 		scopes = g.Scopes()
 	}

@@ -18,7 +18,7 @@ func (a *Analyzer) Exposure(ctx context.Context, set *model.Set, vpc string) (*a
 	if err != nil {
 		return nil, err
 	}
-	vpcs, err := selectVPCs(g, set, vpc)
+	vpcs, err := a.selectVPCs(ctx, g, set, vpc)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ func (a *Analyzer) Reach(ctx context.Context, set *model.Set, o api.ReachOptions
 	if err != nil {
 		return nil, err
 	}
-	vpcs, err := selectVPCs(g, set, o.VPC)
+	vpcs, err := a.selectVPCs(ctx, g, set, o.VPC)
 	if err != nil {
 		return nil, err
 	}

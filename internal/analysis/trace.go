@@ -78,7 +78,7 @@ func splitPort(q api.TraceQuery) (api.TraceQuery, error) {
 func (a *Analyzer) selectTraceVPC(ctx context.Context, q api.TraceQuery) (vpc string, notes []string, err error) {
 	var names []string
 	switch {
-	case q.VPC != "" && q.Set != nil && !slices.Contains(q.Set.VPCs(), q.VPC):
+	case q.VPC != "" && q.Set != nil && !slices.Contains(q.Set.VPCs(), q.VPC) && !q.Set.IsCompleteIn(q.VPC):
 		return "", nil, reject.Query("the input has no resources in VPC "+q.VPC, "omit the input to trace the stored state")
 	case q.VPC != "":
 		return q.VPC, nil, nil

@@ -21,7 +21,7 @@ func (a *Analyzer) Verify(ctx context.Context, set *model.Set, vpc string) (*api
 	if err != nil {
 		return nil, err
 	}
-	vpcs, err := selectVPCs(g, set, vpc)
+	vpcs, err := a.selectVPCs(ctx, g, set, vpc)
 	if err != nil {
 		return nil, err
 	}

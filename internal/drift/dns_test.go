@@ -234,13 +234,15 @@ func TestChangeOfNamesMembersAndPeersLeavesNoDrift(t *testing.T) {
 		document("SecurityGroup v/h", "rules: [{protocol: tcp, tiers: [new]}]") +
 		document("Attachment v/w", "tier: new, addresses: [10.0.1.2], securityGroups: [h]") +
 		document("Attachment v/d", "tier: db, securityGroups: [h]") + document("VirtualIP v/ip", "tier: db, attachments: [d]")
+	set := f.load(next)
+	set.PruneIn = set.VPCs()
 	_, err := f.beforeEachCommit(func(t txn.Transaction) error {
 		if !t.Empty() {
 			commits++
 			f.Empty(f.findings())
 		}
 		return nil
-	}).Apply(f.ctx, f.load(next), true, api.WaitNone)
+	}).Apply(f.ctx, set, true, api.WaitNone)
 	f.NoError(err)
 	f.Equal(1, commits)
 	f.Contains(f.readDNSConfig().Hosts, "ip.lan")

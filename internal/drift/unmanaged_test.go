@@ -129,7 +129,9 @@ func TestApplyRejectsTakenNames(t *testing.T) {
 
 func TestRowsOfAnotherInstallationAreNotChanged(t *testing.T) {
 	f := newFixture(t)
-	change, err := held.Apply(f.ctx, f.Engine, f.load(document("VPC v", resources["VPC v"])), true) // deletes all rows but the VPC's own
+	set := f.load(document("VPC v", resources["VPC v"]))
+	set.PruneIn = set.VPCs()
+	change, err := held.Apply(f.ctx, f.Engine, set, true) // deletes all rows but the VPC's own
 	f.NoError(err)
 	for _, table := range translate.Tables() {
 		for _, row := range f.readRows(table) {

@@ -14,48 +14,62 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-// Apply creates or updates the set's resources and repairs their rows. With prune, it deletes the resources
-// in the set's VPCs that only this manager's files have listed, and that the set lacks; see prune.go.
+// Apply creates or updates the set's resources and repairs their rows. With prune, it deletes the resources that only
+// this manager's files have listed, and that the set lacks, in the VPCs of the set and of model.Set.PruneIn; see prune.go.
 // Without prune, it warns about those resources if the set contains the VPC itself.
 // Each VPC commits separately; the result reports which did, also after an error.
 func (e *Engine) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
-	op := e.applyOperation(set, prune)
+	extent, err := e.findExtent(ctx, set, prune)
+	if err != nil {
+		return &api.Result{VPCs: []api.VPCResult{}, DryRun: e.DryRun}, reportUnchanged(ctx, err)
+	}
+	return e.applyWithin(ctx, set, extent, wait)
+}
+
+func (e *Engine) applyWithin(ctx context.Context, set *model.Set, extent applyExtent, wait api.Wait) (*api.Result, error) {
+	op := e.applyOperation(set, extent)
 	op.request.ConfirmWithin = e.ConfirmWithin
-	if err := op.loadConnections(ctx, set); err != nil {
+	if err := op.loadConnections(ctx, extent.vpcs); err != nil {
 		return &op.result, err
 	}
 
 	result, err := op.executeAndWait(ctx, wait)
 	corrupt, ok := errors.AsType[*api.CorruptError](err)
-	if !ok || corrupt.VPC == model.SharedScope || result.Changed() {
+	if !ok || !slices.Contains(extent.vpcs, corrupt.VPC) || result.Changed() {
 		return result, err
 	}
 
-	// A corrupt record blocks only its own VPC, so apply the resources of the other VPCs, if there are any.
+	// A corrupt record blocks only its own VPC, so apply the rest, if there is any.
 	others := *set
 	others.Resources = slices.DeleteFunc(slices.Clone(set.Resources), func(r *model.Resource) bool { return r.Scope() == corrupt.VPC })
-	if n := len(others.Resources); n == 0 || n == len(set.Resources) {
+	extent.vpcs = slices.DeleteFunc(slices.Clone(extent.vpcs), func(vpc string) bool { return vpc == corrupt.VPC })
+	if len(others.Resources) == 0 && len(extent.vpcs) == 0 {
 		return result, err
 	}
 
 	options := e.Options
 	options.Delete = slices.DeleteFunc(slices.Clone(options.Delete), func(id model.ID) bool { return id.Scope() == corrupt.VPC })
-	result, othersErr := e.With(options).Apply(ctx, &others, prune, wait)
+	result, othersErr := e.With(options).applyWithin(ctx, &others, extent, wait)
 	return result, errors.Join(err, othersErr)
 }
 
 // Plan returns the changes that Apply would make.
 func (e *Engine) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Plan, error) {
-	op := e.applyOperation(set, prune)
-	if err := op.loadConnections(ctx, set); err != nil {
+	extent, err := e.findExtent(ctx, set, prune)
+	if err != nil {
+		return nil, err
+	}
+
+	op := e.applyOperation(set, extent)
+	if err := op.loadConnections(ctx, extent.vpcs); err != nil {
 		return nil, err
 	}
 	return op.preview(ctx)
 }
 
-func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
+func (e *Engine) applyOperation(set *model.Set, extent applyExtent) *operation {
 	var op *operation
-	op = e.newOperation(api.OperationApply, idsOf(set.Resources),
+	op = e.newOperation(api.OperationApply, extent.listIDs(set),
 		func(ctx context.Context, snap *store.Snapshot, r plan.Request) (*plan.Plan, error) {
 			set, unwritten := resolveIfMissing(snap, set)
 			if err := op.checkCreateOnly(snap, set); err != nil {
@@ -70,8 +84,8 @@ func (e *Engine) applyOperation(set *model.Set, prune bool) *operation {
 			r.MaxSize = e.MaxPlanSize
 
 			var warnings diag.Diagnostics
-			if prune {
-				warnings, err = e.addPrune(&r, snap, set)
+			if extent.prune {
+				warnings, err = e.addPrune(&r, snap, set, extent)
 				if err != nil {
 					return nil, err
 				}
@@ -226,7 +240,12 @@ func (e *Engine) authorizeRefs(snap *store.Snapshot, set *model.Set) (denied dia
 func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph *model.Graph, warnings diag.Diagnostics, err error) {
 	input := cmp.Or(set, &model.Set{})
 	prune := input.AnalyzeWithPrune
-	selection := selectScopes(append(idsOf(input.Resources), model.VPCID(vpc)))
+	extent, err := e.findExtent(ctx, input, prune)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	selection := selectScopes(append(extent.listIDs(input), model.VPCID(vpc)))
 	selection.All = set == nil && vpc == model.AllVPCs
 
 	err = e.store().Read(ctx, selection, func(snap *store.Snapshot) (err error) {
@@ -243,7 +262,7 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 		}
 		var pruneWarnings diag.Diagnostics
 		if prune {
-			pruneWarnings, err = e.addPrune(&request, snap, written)
+			pruneWarnings, err = e.addPrune(&request, snap, written, extent)
 			if err != nil {
 				return err
 			}
@@ -262,6 +281,15 @@ func (e *Engine) Preview(ctx context.Context, set *model.Set, vpc string) (graph
 		return cmp.Or(snap.CheckKnown(), plan.CorruptError(findCorrupt(snap, graph, selection, model.Versioned)), err)
 	})
 	return graph, warnings, err
+}
+
+// ListVPCs implements analysis.Source.
+func (e *Engine) ListVPCs(ctx context.Context, set *model.Set) ([]string, error) {
+	if !set.AnalyzeWithPrune || len(set.PruneIn) == 0 {
+		return set.VPCs(), nil
+	}
+	extent, err := e.findExtent(ctx, set, true)
+	return extent.vpcs, err
 }
 
 // findCorrupt reports the resources of the selected scopes that the graph lacks because their records are unreadable.

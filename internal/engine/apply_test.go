@@ -19,8 +19,13 @@ func TestApplyCommitsOnceAndIsIdempotent(t *testing.T) {
 	f := newFixture(t, text)
 	require.True(t, f.plan(text).Empty())
 	require.False(t, f.apply(text).Changed())
-	require.NoError(t, f.tryPrune(text))
 	require.EqualValues(t, 1, f.db.sent.Load())
+
+	// The first prune records that it lists the resources.
+	for range 2 {
+		require.NoError(t, f.tryPrune(text))
+		require.EqualValues(t, 2, f.db.sent.Load())
+	}
 	f.requireConsistent()
 }
 

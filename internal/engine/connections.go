@@ -17,14 +17,13 @@ import (
 
 // loadConnections prepares an apply for api.ChangeOptions.ConnectionCheck. It asks the agents before
 // planning begins, so that no snapshot waits for them and a retry does not ask again.
-func (op *operation) loadConnections(ctx context.Context, set *model.Set) error {
+func (op *operation) loadConnections(ctx context.Context, vpcs []string) error {
 	if op.ConnectionCheck == api.IgnoreConnections {
 		return nil
 	}
 
 	op.connections = map[string]*api.ConnectionList{}
 	var found diag.Diagnostics
-	vpcs := set.VPCs()
 	for i, vpc := range vpcs {
 		// A silent agent delays each VPC.
 		progress.ReportVPCs(ctx, "asking the agents", i, len(vpcs))

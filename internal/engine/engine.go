@@ -172,9 +172,9 @@ func (e *Engine) ReadUnmanagedAddresses(ctx context.Context, segment model.Segme
 	return e.store().ReadUnmanagedAddresses(ctx, segment)
 }
 
-// CheckReadable returns the error with which every read would fail, if any.
+// CheckReadable returns an error if the database cannot be read, or has a storage format that this version does not know.
 func (e *Engine) CheckReadable(ctx context.Context) error {
-	return e.store().Read(ctx, store.Selection{}, func(*store.Snapshot) error { return nil })
+	return e.store().Read(ctx, store.Selection{}, (*store.Snapshot).CheckKnown)
 }
 
 func (e *Engine) store() store.Store { return store.Store{DB: e.NB, Owner: e.Owner, Cache: e.Cache} }

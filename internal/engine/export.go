@@ -103,7 +103,7 @@ func resolveIfMissing(snap *store.Snapshot, set *model.Set) (*model.Set, diag.Di
 		return set, nil
 	}
 
-	written := &model.Set{}
+	written := &model.Set{PruneIn: set.PruneIn}
 	var warnings diag.Diagnostics
 	for _, r := range set.Resources {
 		if !isMarkedIfMissing(r) {

@@ -53,6 +53,16 @@ func TestNewerStorageBlocksWrites(t *testing.T) {
 	}
 }
 
+// A server is ready only while CheckReadable succeeds.
+func TestNewerStorageIsNotReadable(t *testing.T) {
+	t.Parallel()
+	newFixture(t, "").runFromEachSource("format", shop, func(t *testing.T, f *fixture) {
+		require.NoError(t, f.CheckReadable(f.ctx))
+		f.setFormat(futureFormat)
+		requireError[*api.FormatError](t, f.CheckReadable(f.ctx), "upgrade ovn-vpc")
+	})
+}
+
 // readFormatVersion returns the version in the format entry.
 func (f *fixture) readFormatVersion() int {
 	var format struct{ Version int }

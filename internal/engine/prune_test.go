@@ -47,24 +47,31 @@ func TestWarningsAboutKeptResourcesNeverHideAPublicService(t *testing.T) {
 	require.Equal(t, public, kept[:len(public)])
 	require.Contains(t, kept[len(kept)-1], "and 3 more")
 
-	// For another manager, the same resources are those that its prune keeps.
+	// For another manager, only the resources that expose the VPC need attention.
 	var want []string
-	for _, resource := range append(public, "ACL shop/spare") {
+	for _, resource := range public {
 		want = append(want, resource+" of cli")
 	}
 	require.Equal(t, want, f.with(engine.Options{Manager: "git"}).listKept(files, true))
 }
 
-func TestPruneNamesOnlyWhatItLeavesInItsVPCs(t *testing.T) {
+func TestPruneNamesOnlyWhatNeedsAttention(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, shop+acl("kept")+acl("listed")+opsVPC+link("shop", "ops"))
-	git := f.with(engine.Options{Manager: "git"})
-	git.apply(acl("own"))
+	f := newFixture(t, publicNetwork(10, 29)+shop+acl("kept")+opsVPC+link("shop", "ops"))
+	guest := attachment("web", "app")
+	f.apply(guest)
+	f.as("net").apply(gateway("g"))
+	f.apply(portForward("by-hand", "22", "web") + portForward("deleted", "23", "web"))
+	require.NoError(t, editing(put(floatingIP("ordered")))(f.as("portal")))
 
-	// The input lacks the VPC itself, which no prune deletes.
-	input := acl("app") + acl("db", allowSQL) + tier("app", "10.0.1.0/24", "acl: app") + tier("db", "10.0.2.0/24", "acl: db")
-	git.ChangeOptions.Delete = append(git.ChangeOptions.Delete, id("ACL listed"))
-	require.Equal(t, []string{"Peering shop/ops of cli", "ACL shop/kept of cli"}, git.listKept(input, true))
+	git := f.as("git")
+	git.pruneOnce(acl("shared"))
+	f.as("net").pruneOnce(gateway("g") + acl("shared"))
+
+	git.ChangeOptions.Delete = []model.ID{id("PortForward deleted")}
+	stray := []string{"Peering shop/ops of cli", "PortForward shop/by-hand of cli"}
+	require.Equal(t, append(stray, "ACL shop/shared of net"), git.listKept(acl("own"), true))
+	require.Equal(t, stray, git.listKept(acl("own"), true))
 }
 
 func (f *fixture) as(manager string) *fixture { return f.with(engine.Options{Manager: manager}) }
@@ -93,6 +100,7 @@ func TestPruneDeletesWhatNoManagerListsAnyMore(t *testing.T) {
 	f := newFixture(t, "")
 
 	f.run("handed over", shop+guest, func(t *testing.T, f *fixture) {
+		f.pruneOnce(shop + guest)
 		f.as("app").pruneOnce(guest + other)
 		f.pruneOnce(shop)
 		require.Equal(t, []string{"app"}, f.listManagers("Attachment a"))
@@ -126,7 +134,7 @@ func TestPruneDeletesWhatNoManagerListsAnyMore(t *testing.T) {
 	f.run("refers to a pruned resource", shop+guest, func(t *testing.T, f *fixture) {
 		remaining := attachment("b", "app")
 		balancer := virtualIP("v", "app", "a, b")
-		f.apply(remaining + balancer)
+		f.pruneOnce(shop + guest + remaining + balancer)
 		f.as("app").pruneOnce(balancer)
 
 		f.pruneOnce(shop + remaining)
@@ -135,9 +143,70 @@ func TestPruneDeletesWhatNoManagerListsAnyMore(t *testing.T) {
 	})
 }
 
+func TestNamedManagerTakesOverWhatWasOnlyAppliedByHand(t *testing.T) {
+	t.Parallel()
+	guest := attachment("a", "app")
+	f := newFixture(t, "")
+	adoptAndDrop := func(f *fixture) {
+		f.as("app").pruneOnce(guest + acl("other"))
+		f.as("app").pruneOnce(acl("other"))
+	}
+
+	f.run("applied", shop+guest, func(t *testing.T, f *fixture) {
+		adoptAndDrop(f)
+		require.Empty(t, f.attachmentNames())
+	})
+
+	f.run("restored from an export", shop+guest, func(t *testing.T, f *fixture) {
+		export := encodeExport(t, f.export()...)
+		f.clear()
+		f.apply(export)
+		adoptAndDrop(f)
+		require.Empty(t, f.attachmentNames())
+	})
+
+	f.run("listed by a prune without other changes", shop+guest, func(t *testing.T, f *fixture) {
+		p, err := f.Plan(f.ctx, load(shop+guest), true)
+		require.NoError(t, err)
+		for _, c := range p.VPCs[0].Changes {
+			require.Equal(t, []api.FieldChange{{Field: "metadata.managers.tentative", Old: true, New: false}}, c.Fields)
+		}
+
+		f.pruneOnce(shop + guest)
+		adoptAndDrop(f)
+		require.Equal(t, []string{"cli"}, f.listManagers("Attachment a"))
+	})
+
+	f.run("listed by a prune with other changes", shop+guest, func(t *testing.T, f *fixture) {
+		files := strings.Replace(shop, acl("app"), acl("app", "number: 10, protocol: tcp, ports: [80]"), 1) + guest
+		p, err := f.Plan(f.ctx, load(files), true)
+		require.NoError(t, err)
+		require.Len(t, p.VPCs[0].Changes, len(f.plan(files).VPCs[0].Changes))
+
+		f.pruneOnce(files)
+		adoptAndDrop(f)
+		require.Equal(t, []string{"cli"}, f.listManagers("Attachment a"))
+	})
+}
+
+func TestPruneWarnsAboutValuesThatNoFileHas(t *testing.T) {
+	t.Parallel()
+	files := shop + gateway("g")
+	f := newFixture(t, publicNetwork(10, 29)+files+attachment("plain", "app", "chassis: hv1")+attachment("bound", "app", "chassis: hv1"))
+	require.NoError(t, editing(put(attachment("bound", "app", "chassis: hv1", "interfaceID: vm-7")))(f))
+	require.NoError(t, editing(put(floatingIP("ordered", "attachment: bound")))(f.as("portal")))
+
+	p, err := f.Plan(f.ctx, load(files), true)
+	require.NoError(t, err)
+	text := p.Diagnostics.String()
+	require.Equal(t, 1, strings.Count(text, "a revert will not restore"), text)
+	require.Regexp(t, `Attachment shop/bound: .* will not restore: interfaceID: "vm-7", its use by FloatingIP shop/ordered \(`, text)
+}
+
 func TestPruneNeedsTheVPCThatItsManagerDeclared(t *testing.T) {
 	t.Parallel()
-	f := newFixture(t, shop+opsVPC)
+	f := newFixture(t, "")
+	f.pruneOnce(shop + opsVPC)
 	requireError[*api.InvalidError](t, f.tryPrune(acl("app")), "lacks VPC shop", `"cli"`)
 	requireError[*api.InvalidError](t, errorOf(f.Plan(f.ctx, load(opsVPC+acl("app")), true)), "lacks VPC shop")
 
@@ -163,6 +232,7 @@ func TestConcurrentPrunesAgreeOnTheManagers(t *testing.T) {
 	})
 
 	f.run("dropped by both", shop+guest, func(t *testing.T, f *fixture) {
+		f.pruneOnce(shop + guest)
 		f.as("app").pruneOnce(guest + acl("other"))
 		f.storeEachKind()
 		f.intercept(f.preempt(pruning("app", acl("other"))))
@@ -174,6 +244,7 @@ func TestConcurrentPrunesAgreeOnTheManagers(t *testing.T) {
 func TestListingIsNoRevision(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+acl("spare"))
+	f.pruneOnce(shop + acl("spare"))
 	require.NoError(t, attaching("a", "app")(f))
 
 	// The adoption of an attachment does not keep a change from being provisional, and a pending change does not block one.
@@ -193,6 +264,7 @@ func TestListingIsNoRevision(t *testing.T) {
 func TestManagersOfAResourceAreLimited(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop)
+	f.pruneOnce(shop)
 	for i := range model.MaxManagers - 1 {
 		require.NoError(t, f.as(fmt.Sprint("team-", i)).tryPrune(acl("app")))
 	}

@@ -26,6 +26,7 @@ func TestTierRenameIsOneTransaction(t *testing.T) {
 	renamed := shopWithTier("new") + attachment("b", "new", claims)
 	for name, hooks := range map[string][]hook{"undisturbed": nil, "conflict": {failWith(errConflict)}, "lost reply": {loseReply}} {
 		f.runFromEachSource(name, shopWithTier("old")+attachment("a", "old", claims), func(t *testing.T, f *fixture) {
+			f.pruneOnce(shopWithTier("old") + attachment("a", "old", claims)) // a rollback does not undo a listing
 			f.intercept(hooks...)
 			require.NoError(t, f.tryPrune(renamed))
 			require.EqualValues(t, 1, f.db.committed.Load())

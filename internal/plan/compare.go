@@ -39,6 +39,7 @@ func (g *commitGroup) compareRows(ctx context.Context) error {
 
 // describeChanges adds the actions to the result, and authorizes those that only the rows have revealed.
 func (sp *scopePlanner) describeChanges() error {
+	var bookkeeping []api.ResourceChange
 	for _, c := range sp.affected {
 		if m := sp.planner.mutations[c.id]; m != nil && m.MustExist && c.action == actionNone {
 			return &api.NotFoundError{ID: c.id}
@@ -60,7 +61,17 @@ func (sp *scopePlanner) describeChanges() error {
 		if c.action == api.ActionUpdate {
 			described.Fields = changedFields(c.before, c.after)
 		}
-		sp.result.Changes = append(sp.result.Changes, described)
+		if c.changesOnlyTentative() && c.action == api.ActionUpdate {
+			bookkeeping = append(bookkeeping, described)
+		} else {
+			sp.result.Changes = append(sp.result.Changes, described)
+		}
+	}
+
+	// The first prune after a plain apply ends the tentative listing of every resource. Those updates
+	// would bury the deletions, so they are shown only if nothing else explains the transaction.
+	if len(sp.result.Changes) == 0 {
+		sp.result.Changes = bookkeeping
 	}
 	return nil
 }
@@ -217,10 +228,11 @@ func diffFragments(have, want nbdb.Fragment) txn.Transaction {
 
 func (c *change) chooseAction() {
 	claimsDiffer := len(c.missingClaims)+len(c.surplusClaims) > 0
+	isUpToDate := !c.modified && !claimsDiffer && diffFragments(c.have, c.want).Empty()
 	switch {
-	case c.changesOwnership():
+	case c.changesOwnership() && (isUpToDate || !c.changesOnlyTentative()):
 		c.action = api.ActionUpdate
-	case !c.modified && !claimsDiffer && diffFragments(c.have, c.want).Empty():
+	case isUpToDate:
 		c.action = actionNone
 	case c.after == nil:
 		c.action = api.ActionDelete

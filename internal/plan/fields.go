@@ -19,12 +19,14 @@ func changedFields(before, after *model.Resource) (changes []api.FieldChange) {
 	compareValues("", toTree(before), toTree(after), &changes)
 	compareValues("status.peerDeleted", model.HasDeletedPeer(before), model.HasDeletedPeer(after), &changes)
 
-	// The owners of fields change with the values, so they are worth a line only if nothing else explains the update.
+	// The owners of fields change with the values, and a listing stops being tentative when the managers
+	// change. So those two are worth a line only if nothing else explains the update.
 	old := model.NewExportedDocument(before).Metadata.Managers
 	managers := model.NewExportedDocument(after).Metadata.Managers
 	compareValues("metadata.managers.listedBy", toJSONValue(old.ListedBy), toJSONValue(managers.ListedBy), &changes)
 	if len(changes) == 0 {
 		compareValues("metadata.managers.fields", toJSONValue(old.Fields), toJSONValue(managers.Fields), &changes)
+		compareValues("metadata.managers.tentative", old.Tentative, managers.Tentative, &changes)
 	}
 
 	slices.SortFunc(changes, func(a, b api.FieldChange) int { return strings.Compare(a.Field, b.Field) })

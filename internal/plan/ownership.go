@@ -59,3 +59,13 @@ func (p *planner) applyUnlisted() {
 func (c *change) changesOwnership() bool {
 	return c.before != nil && c.after != nil && !c.before.Ownership.Equal(c.after.Ownership)
 }
+
+// changesOnlyTentative reports whether the record changes in nothing but model.Ownership.IsTentative.
+func (c *change) changesOnlyTentative() bool {
+	if c.modified || !c.changesOwnership() {
+		return false
+	}
+	before := *c.before.Ownership
+	before.IsTentative = !before.IsTentative
+	return before.Equal(c.after.Ownership)
+}

@@ -182,6 +182,8 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 				batch.PutMetadata(c.before, c.after)
 			} else if model.HasNewBackendState(c.before, c.after) {
 				batch.PutMetadata(c.before, c.after) // the new rows follow from that state
+			} else if c.changesOnlyTentative() {
+				batch.PutMetadata(c.before, c.after)
 			}
 		case c.changesOnlyMetadata():
 			batch.PutMetadata(c.before, c.after)

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -107,10 +108,11 @@ func (r *pathReader) readDirectory(root string) {
 
 // walk reads the spec files at or below a path.
 func (r *pathReader) walk(path string) {
-	// A dangling link is an error whatever its name, because its target may have been a directory of specs.
 	info, err := os.Stat(path)
 	if err != nil {
-		r.reportUnresolved(path, err)
+		if !isLinkToOtherFile(path) {
+			r.reportUnresolved(path, err)
+		}
 		return
 	}
 	if !info.IsDir() && !HasSpecExtension(path) {
@@ -152,6 +154,29 @@ func (r *pathReader) walkEntries(dir string) {
 			r.walk(filepath.Join(dir, name))
 		}
 	}
+}
+
+// otherFileTypes has the extensions, and the names without one, of files that are often kept next to specs.
+// Not every extension will do: "guests.d", "v1.2" and "example.org" are usual names of directories.
+var otherFileTypes = strings.Fields(`
+	.md .markdown .rst .adoc .txt .html .pdf .csv .log
+	.png .jpg .jpeg .gif .svg .drawio
+	.sh .py .go .mk .tf .j2 .tmpl .toml .ini .cfg .conf .lock .pem .crt
+	readme license changelog codeowners makefile dockerfile`)
+
+// isLinkToOtherFile reports whether a path is a symbolic link for which the names show that it leads
+// to neither a spec file nor a directory. The input is complete even if such a link dangles.
+func isLinkToOtherFile(path string) bool {
+	target, err := os.Readlink(path)
+	if err != nil || HasSpecExtension(path) || strings.HasSuffix(target, "/") {
+		return false
+	}
+	return hasOtherFileType(path) || hasOtherFileType(target)
+}
+
+func hasOtherFileType(path string) bool {
+	fileType := cmp.Or(filepath.Ext(path), filepath.Base(path))
+	return slices.Contains(otherFileTypes, strings.ToLower(fileType))
 }
 
 // reportUnresolved reports an error of os.Stat. For a symbolic link, it names the target.

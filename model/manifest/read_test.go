@@ -91,6 +91,26 @@ func TestReadPathsFollowsLinks(t *testing.T) {
 			problem: `net/guests: error: the link's target "../shared" does not exist`,
 		},
 		{
+			name:  "dangling, but no specs",
+			files: []string{"net/vpc.yaml"},
+			links: map[string]string{"net/README.md": "../gone", "net/notes": "../notes.TXT", "net/LICENSE": "../LICENSE"},
+			want:  []string{"net/vpc.yaml"},
+		},
+		{
+			name:    "dangling directory with a dot",
+			links:   map[string]string{"net/guests.d": "../v1.2"},
+			files:   []string{"net/vpc.yaml"},
+			want:    []string{"net/vpc.yaml"},
+			problem: "net/guests.d: error: the link's target",
+		},
+		{
+			name:    "dangling spec file",
+			links:   map[string]string{"net/guests.yaml": "../guests.txt"},
+			files:   []string{"net/vpc.yaml"},
+			want:    []string{"net/vpc.yaml"},
+			problem: "net/guests.yaml: error: the link's target",
+		},
+		{
 			name:    "link to itself",
 			files:   []string{"net/vpc.yaml"},
 			links:   map[string]string{"net/guests": "guests"},

@@ -124,8 +124,13 @@ func (c *Client) Exposure(ctx context.Context, set *model.Set, vpc string) (*api
 // nil, Verify evaluates the state that applying the set would produce. With [model.Set].AnalyzeWithPrune,
 // the report's diagnostics have errors exactly if [Client.Apply] with prune would reject the set.
 func (c *Client) Verify(ctx context.Context, set *model.Set, vpc string) (*api.VerifyReport, error) {
+	query := vpcQuery(vpc)
+	if set != nil && set.AnalyzeWithPrune && c.change.ApprovePrune {
+		query.Set("yes", "true")
+	}
+
 	r := &api.VerifyReport{}
-	set, err := c.fetchReport(ctx, "/v1/verify", vpcQuery(vpc), set, r)
+	set, err := c.fetchReport(ctx, "/v1/verify", query, set, r)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +144,7 @@ func (c *Client) Verify(ctx context.Context, set *model.Set, vpc string) (*api.V
 // setAnalysisPrune passes on [model.Set].AnalyzeWithPrune, with the manager that decides what a prune deletes.
 func (c *Client) setAnalysisPrune(query url.Values, set *model.Set) {
 	if set.AnalyzeWithPrune {
-		query.Set("prune", "true")
+		setPrune(query, set)
 		c.setManager(query)
 	}
 }

@@ -18,7 +18,7 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 	if err != nil {
 		return nil, err
 	}
-	query := c.applyQuery(prune)
+	query := c.applyQuery(set, prune)
 	if c.change.ConnectionCheck != api.IgnoreConnections {
 		query.Set("connections", "true")
 	}
@@ -40,12 +40,15 @@ func (c *Client) Plan(ctx context.Context, set *model.Set, prune bool) (*api.Pla
 // set's VPCs that the set lacks, if the sets of this manager have listed them and no other manager lists them.
 // In a VPC with deletion protection, that or the move of a guest may need [api.ChangeOptions].ApprovePrune.
 //
+// [model.Set].PruneIn extends the prune to other VPCs. Without it, the prune of a named manager
+// is rejected if that manager lists resources in a VPC that the set lacks.
+//
 // A field that a resource omits gets its default, except for the [model.Kind.KeptFields].
 //
 // Apply can take several transactions. If one fails, the result is returned along with the error
 // and shows which were committed.
 func (c *Client) Apply(ctx context.Context, set *model.Set, prune bool, wait api.Wait) (*api.Result, error) {
-	query := c.applyQuery(prune)
+	query := c.applyQuery(set, prune)
 	body, err := encodeSet(set)
 	if err != nil {
 		return nil, err
@@ -148,10 +151,10 @@ func (c *Client) Drift(ctx context.Context, vpc string, repair bool, wait api.Wa
 }
 
 // applyQuery returns the query parameters that Plan and Apply share.
-func (c *Client) applyQuery(prune bool) url.Values {
+func (c *Client) applyQuery(set *model.Set, prune bool) url.Values {
 	query := url.Values{}
 	if prune {
-		query.Set("prune", "true")
+		setPrune(query, set)
 	}
 	if c.change.CreateOnly {
 		query.Set("createOnly", "true")
@@ -168,6 +171,13 @@ func (c *Client) applyQuery(prune bool) url.Values {
 	c.setOverwriteCorrupt(query)
 	c.setManager(query)
 	return query
+}
+
+func setPrune(query url.Values, set *model.Set) {
+	query.Set("prune", "true")
+	if len(set.PruneIn) > 0 {
+		query.Set("pruneIn", strings.Join(set.PruneIn, ","))
+	}
 }
 
 func (c *Client) setManager(query url.Values) {

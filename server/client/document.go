@@ -57,9 +57,9 @@ func encodeSet(set *model.Set) ([]byte, error) {
 }
 
 // encodeItems encodes the resources of a set for the Items field of a request. It returns nil for an
-// empty set.
+// empty set, unless its prune can delete something.
 func encodeItems(set *model.Set) (json.RawMessage, error) {
-	if len(set.Resources) == 0 {
+	if len(set.Resources) == 0 && len(set.PruneIn) == 0 {
 		return nil, nil
 	}
 	return encodeJSON(toDocuments(set))

@@ -158,7 +158,7 @@ func (g *generator) validRequest(op *operation) *request {
 func (g *generator) addParameters(r *request) {
 	for _, p := range r.op.Parameters {
 		if p.In == "path" || !p.Required && !g.withChance(15) || p.Name == "timeout" ||
-			(p.Name == "prune" || p.Name == "confirmWithin") && g.withChance(70) {
+			(p.Name == "prune" || p.Name == "pruneIn" || p.Name == "confirmWithin") && g.withChance(70) {
 			continue
 		}
 		value := ""

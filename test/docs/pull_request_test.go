@@ -36,12 +36,13 @@ func newRepository(t *testing.T) *repository {
 	r.env = append(os.Environ(), "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"), "HOME="+r.dir, "RUNNER_TEMP="+r.dir, "OVN_VPC_SERVER=")
 	r.readGuide()
 
-	r.write("public.yaml", resource("ExternalNetwork", "name: public", "physicalNetwork: physnet1, cidrs: [203.0.113.0/24], chassis: [hv1]"))
+	r.write("public.yaml", resource("ExternalNetwork", "name: public", "physicalNetwork: physnet1, cidrs: [203.0.113.0/24], chassis: [hv1]")+
+		resource("VPCOffering", "name: standard", "limits: {tiers: 30}"))
 	r.requireSuccess(`
 		mkdir net
 		ovn-vpc apply -f public.yaml --nb ` + ovn.NB() + `
-		ovn-vpc token new --name ci-plan --role viewer --vpc shop --append tokens > plan.token
-		ovn-vpc token new --name ci-apply --role editor --vpc shop --append tokens > apply.token`)
+		ovn-vpc token new --name ci-plan --role viewer --vpc shop --offering standard --append tokens > plan.token
+		ovn-vpc token new --name ci-apply --role editor --vpc shop --offering standard --append tokens > apply.token`)
 
 	server := program.Serve(t, binary, "--nb", ovn.NB(), "--tokens", filepath.Join(r.dir, "tokens"))
 	r.env = append(r.env, "OVN_VPC_SERVER="+server.URL(), "CA_CERT=ca.pem")

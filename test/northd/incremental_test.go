@@ -49,6 +49,7 @@ func (w writer) replace(t *testing.T, documents string, wait api.Wait) {
 	t.Helper()
 	set, found := manifest.Load(manifest.Input{Name: "spec.yaml", Data: []byte(publicVPC + documents)})
 	require.NoError(t, api.Invalid(found))
+	set.PruneIn = set.VPCs()
 	_, err := w.Apply(w.ctx, set, true, wait)
 	require.NoError(t, err)
 }

@@ -405,6 +405,7 @@ func (w *randomWalk) tryApply(description string, edits map[model.ID]object) boo
 		if err := api.Invalid(found); err != nil {
 			return nil, err
 		}
+		set.PruneIn = set.VPCs()
 		return w.Apply(w.ctx, set, prune, api.WaitNone)
 	})
 }

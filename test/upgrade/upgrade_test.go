@@ -142,6 +142,15 @@ func testUpgrade(t *testing.T, binary, fixture string) {
 		assert.Contains(t, ovn.run(t, "ovn-vpc get attachment teams/new -o yaml"), "10.202.2.6")
 		ovn.run(t, "ovn-vpc delete attachment teams/new")
 	})
+	t.Run("OldListingsAreNotTakenOver", func(t *testing.T) {
+		// The old version did not record whether a prune of cli has listed a resource, so its files may still have it.
+		ovn.run(t, `
+			echo '{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: applied, vpc: teams}, spec: {tier: app}}' > copy.yaml
+			echo 'items: []' > none.yaml
+			ovn-vpc apply -f copy.yaml --prune --manager newcomer
+			ovn-vpc apply -f none.yaml --prune-in '*' --manager newcomer
+			ovn-vpc get attachment teams/applied`)
+	})
 	t.Run("FirstPruneDeletesNoMoreThanTheOldVersion", func(t *testing.T) {
 		prunedByOld := slices.Collect(strings.Lines(readFile(t, fixture, "pruned.txt")))
 		structure := writeTempFile(t, readFile(t, "testdata", "teams.yaml"))

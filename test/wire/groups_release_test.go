@@ -126,6 +126,7 @@ func (r *releaseLab) replaceVPC(t *testing.T, yaml string) diag.Diagnostics {
 	t.Helper()
 	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(yaml)})
 	require.False(t, diagnostics.HasErrors(), diagnostics.String())
+	set.PruneIn = set.VPCs()
 	result, err := r.engine.Apply(r.limitWait(t), set, true, api.WaitHV)
 	require.NoError(t, err)
 	// A hypervisor may report the change before it has released the port.

@@ -73,6 +73,7 @@ func TestRenamedTierKeepsItsGuestAndServices(t *testing.T) {
 	for _, tier := range []string{"second", "first"} {
 		set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(renamedTierYAML(tier))})
 		require.False(t, diagnostics.HasErrors(), diagnostics.String())
+		set.PruneIn = set.VPCs()
 		result, err := w.engine.Apply(w.limitWait(t), set, true, api.WaitHV)
 		require.NoError(t, err)
 		require.Equal(t, 1, result.VPCs[0].Committed)

@@ -63,6 +63,7 @@ func (w *wireLab) testPreservesUnmanagedRows(t *testing.T) {
 	const emptyVPC = `{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: mirror}, spec: {cidrs: [10.10.0.0/16, "fd00:10::/32"]}}`
 	set, diagnostics := manifest.Load(manifest.Input{Name: "test", Data: []byte(emptyVPC)})
 	require.False(t, diagnostics.HasErrors(), diagnostics.String())
+	set.PruneIn = set.VPCs()
 	result, err := w.engine.Apply(w.limitWait(t), set, true, api.WaitHV)
 	require.NoError(t, err)
 	require.True(t, result.Changed())

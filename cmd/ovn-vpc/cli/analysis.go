@@ -16,18 +16,18 @@ does not respond, only the files are used.`
 
 // analysisPruneHelp follows analysisFilesHelp in the commands that call addAnalysisFlags.
 const analysisPruneHelp = `With -f and --prune, it evaluates the state after apply --prune by the same
---manager. That always needs a database or a server.`
+--manager, and likewise with --prune-in. That always needs a database or a server.`
 
 // analysisFiles holds the flags that select the planned state of an analysis command.
 type analysisFiles struct {
 	paths *[]string
-	prune bool
+	prune pruneFlags
 }
 
-// addAnalysisFlags adds -f and --prune.
+// addAnalysisFlags adds -f, --prune and --prune-in.
 func addAnalysisFlags(cmd *cobra.Command) *analysisFiles {
 	files := &analysisFiles{paths: addFilenameFlag(cmd)}
-	cmd.Flags().BoolVar(&files.prune, "prune", false, "With -f, leave out the resources that apply --prune would delete")
+	files.prune.addTo(cmd, "With -f, leave out the resources that apply --prune would delete")
 	return files
 }
 
@@ -41,8 +41,8 @@ type analysisInput struct {
 // if any, opens a backend and calls analyze. With files, a database is optional, except for a prune.
 func (a *app) runAnalysis(ctx context.Context, files *analysisFiles, dbs databases, analyze func(backend, analysisInput) error) error {
 	hasFiles := len(*files.paths) > 0
-	if files.prune && !hasFiles {
-		return usageErrorf("--prune requires -f")
+	if files.prune.enabled && !hasFiles {
+		return usageErrorf("--prune requires -f, and so does --prune-in")
 	}
 
 	var in analysisInput
@@ -51,11 +51,11 @@ func (a *app) runAnalysis(ctx context.Context, files *analysisFiles, dbs databas
 		if in.set, in.warnings, err = a.loadFilesToApply(ctx, *files.paths, files.prune); err != nil {
 			return err
 		}
-		in.set.AnalyzeWithPrune = files.prune
+		in.set.AnalyzeWithPrune = files.prune.enabled
 	}
 
 	open := a.openBackend
-	if hasFiles && !files.prune {
+	if hasFiles && !files.prune.enabled {
 		open = a.openBackendOrEmpty
 	}
 	b, err := open(ctx, dbs)

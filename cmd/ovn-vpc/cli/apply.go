@@ -23,14 +23,20 @@ keep a value that another command or manager has set.
 
 --prune deletes the resources that the files of the same --manager listed before,
 and that are not in the input. It keeps those that the files of another manager
-still list. A warning names the kept resources, except attachments. A manager
-lists what its apply creates, and everything that it applies with --prune.
+still list, and names them in a warning. A manager lists what its apply creates,
+and everything that it applies with --prune.
 If the manager has listed a VPC, a prune in that VPC needs the VPC's own document.
 
-A prune affects only the VPCs that the input refers to, and never deletes a VPC,
-an offering or an external network. It rejects a file or a -f directory without
-resources (exit code 3); write "items: []" in a file that is meant to be empty. On
-a terminal, a prune that deletes shows the plan and asks first.
+--prune affects only the VPCs that the input refers to. If you have set --manager,
+it is rejected (exit code 3) if that manager also lists resources in other VPCs.
+--prune-in says that the input is all that the manager has in the VPCs that match
+its patterns, and prunes those too. Use it only with all of the manager's files
+for those VPCs. If all files of a VPC are gone, with the VPC's own document, the
+VPC stays with its resources and a warning, unless another named manager lists it.
+
+A prune never deletes a VPC, an offering or an external network. It rejects a file
+or a -f directory without resources (exit code 3); write "items: []" in a file that
+is meant to be empty. On a terminal, a prune that deletes shows the plan and asks first.
 In a VPC with spec.deletionProtection, a prune that deletes attachments or
 floating IPs, or releases public addresses, is rejected (exit code 3) unless you
 answer that question or set --yes.
@@ -77,6 +83,9 @@ const applyExample = `  # Apply all specs in a directory
   # Also delete resources that were removed from the files, and wait for ovn-northd
   ovn-vpc apply -f shop/ --prune --wait sb
 
+  # In the job that applies all files of a team, also notice the removal of its last resource in a VPC
+  ovn-vpc apply -f app/ --manager app --prune-in 'shop-*'
+
   # Apply specs from standard input
   ovn-vpc get tiers -o json | ovn-vpc apply -f -
 
@@ -98,12 +107,12 @@ func (a *app) newApplyCommand() *cobra.Command {
 		Args:    a.requireNoFileArgs(),
 	}
 
-	var prune bool
+	var prune pruneFlags
 	w := a.newWriteCommand(cmd)
 	w.addYesFlag()
 	cmd.Flags().Lookup("yes").Usage = "Do not ask for approval on a terminal, and approve a prune or a move in a protected VPC"
 	paths := addFilenameFlag(cmd)
-	addPruneFlag(cmd, &prune)
+	prune.addTo(cmd, pruneUsage)
 	a.addOverwriteCorruptFlag(cmd, "Overwrite corrupt records")
 	cmd.Flags().Var((*confirmTimeout)(&a.flags.confirmWithin), "confirm-within",
 		"Roll back the change unless it is confirmed within this time, such as 60s")
@@ -120,12 +129,12 @@ func (a *app) newApplyCommand() *cobra.Command {
 }
 
 // applyFiles applies the specs in paths. The wait for confirmation is not limited by --timeout.
-func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, prune bool) error {
+func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, prune pruneFlags) error {
 	set, warnings, err := a.loadFilesToApply(ctx, paths, prune)
 	if err != nil {
 		return err
 	}
-	if len(set.Resources) == 0 {
+	if len(set.Resources) == 0 && !prune.enabled {
 		return w.reportNoChanges(warnings)
 	}
 
@@ -137,11 +146,11 @@ func (a *app) applyFiles(ctx context.Context, w *writeCommand, paths []string, p
 
 	apply := change{
 		execute: func(ctx context.Context, writer backend) (*api.Result, error) {
-			return writer.Apply(ctx, set, prune, w.wait)
+			return writer.Apply(ctx, set, prune.enabled, w.wait)
 		},
 		warnings: warnings,
 	}
-	if prune {
+	if prune.enabled {
 		apply.ask = askAboutDeletions
 	}
 

@@ -22,8 +22,17 @@ func (a *app) loadFiles(ctx context.Context, paths []string, validate validator)
 }
 
 // loadFilesToApply is like loadFiles for an apply or its plan. A prune also needs resources in each file and directory.
-func (a *app) loadFilesToApply(ctx context.Context, paths []string, prune bool) (*model.Set, diag.Diagnostics, error) {
-	return a.loadInput(ctx, paths, inputOptions{validate: a.newOnlineValidator(ctx), rejectEmpty: prune})
+func (a *app) loadFilesToApply(ctx context.Context, paths []string, prune pruneFlags) (*model.Set, diag.Diagnostics, error) {
+	if len(prune.patterns) > 0 && !prune.enabled {
+		return nil, nil, usageErrorf("--prune-in cannot be combined with --prune=false")
+	}
+
+	set, warnings, err := a.loadInput(ctx, paths, inputOptions{validate: a.newOnlineValidator(ctx), rejectEmpty: prune.enabled})
+	if err != nil {
+		return nil, nil, err
+	}
+	set.PruneIn = prune.patterns
+	return set, warnings, nil
 }
 
 type inputOptions struct {

@@ -38,7 +38,8 @@ const planExample = `  # Preview the specs in a directory
 
 // planOptions holds the flags that determine the content of a plan.
 type planOptions struct {
-	prune, connections bool
+	prune       pruneFlags
+	connections bool
 }
 
 func (a *app) newPlanCommand() *cobra.Command {
@@ -53,7 +54,7 @@ func (a *app) newPlanCommand() *cobra.Command {
 
 	paths := addFilenameFlag(cmd)
 	var opts planOptions
-	addPruneFlag(cmd, &opts.prune)
+	opts.prune.addTo(cmd, pruneUsage)
 	cmd.Flags().BoolVar(&opts.connections, "connections", false, "Show the recorded connections that the changes would break")
 	useExitCode := cmd.Flags().Bool("exit-code", false, "Exit with 2 if there are changes")
 	a.addOverwriteCorruptFlag(cmd, "Allow the plan to overwrite corrupt records")
@@ -92,7 +93,7 @@ func (a *app) buildPlan(ctx context.Context, paths []string, opts planOptions) (
 	if opts.connections {
 		b = withOptions(b, api.ChangeOptions{ConnectionCheck: api.ReportConnections})
 	}
-	plan, err := b.Plan(ctx, set, opts.prune)
+	plan, err := b.Plan(ctx, set, opts.prune.enabled)
 	if err != nil {
 		return nil, prependWarnings(warnings, err)
 	}

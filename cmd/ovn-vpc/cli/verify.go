@@ -27,7 +27,8 @@ northbound is read-only.
 
 The exit code is 0 if all expectations hold, and 2 if any does not or cannot be
 verified. With --prune, it is 0 if apply --prune would accept the files, and 2 if
-an expectation or another check of the change would make it reject them.`
+an expectation or another check of the change would make it reject them.
+If the apply will have --yes, give verify that flag too.`
 
 const verifyExample = `  # Verify the stored expectations of a VPC
   ovn-vpc verify shop
@@ -35,8 +36,8 @@ const verifyExample = `  # Verify the stored expectations of a VPC
   # Verify specs before applying them
   ovn-vpc verify -f examples/expectations/
 
-  # Check a pull request that is applied with --prune after the merge
-  ovn-vpc verify -f shop/ --prune
+  # Check a pull request that is applied with the same flags after the merge
+  ovn-vpc verify -f shop/ --manager net --prune-in shop
 
   # Write a JUnit report for CI
   ovn-vpc verify -f shop/ -o junit > verify.xml`
@@ -51,6 +52,7 @@ func (a *app) newVerifyCommand() *cobra.Command {
 
 	files := addAnalysisFlags(cmd)
 	vpc := a.addVPCArg(cmd, "Verify only this VPC (default: all VPCs, or with -f the VPCs in the files)")
+	yes := cmd.Flags().BoolP("yes", "y", false, "With --prune, check an apply that approves a prune in a protected VPC")
 	a.addOutputFlag(cmd, outputTable, outputJSON, outputJUnit)
 
 	cmd.RunE = a.runWithTimeout(func(ctx context.Context, _ []string) error {
@@ -59,7 +61,7 @@ func (a *app) newVerifyCommand() *cobra.Command {
 			dbs = withLazySouthbound // an unreachable database must make the result unknown
 		}
 		return a.runAnalysis(ctx, files, dbs, func(b backend, in analysisInput) error {
-			return a.runVerify(ctx, b, in, *vpc)
+			return a.runVerify(ctx, withOptions(b, api.ChangeOptions{ApprovePrune: *yes}), in, *vpc)
 		})
 	})
 	return cmd

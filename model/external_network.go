@@ -92,11 +92,26 @@ func (s *ExternalNetworkSpec) Admits(vpc string) bool {
 // IsClosed reports whether the network has private addresses, and does not say which VPCs may use it. Such a
 // network may lead to one customer's office, so only an admin may connect a VPC. It still Admits every VPC.
 func (s *ExternalNetworkSpec) IsClosed() bool {
-	sharedAddressSpace := netip.MustParsePrefix("100.64.0.0/10") // RFC 6598
-	private := append(iputil.PrivatePrefixes(), sharedAddressSpace)
+	return s.VPCs == nil && slices.ContainsFunc(s.CIDRs, overlapsPrivateSpace)
+}
 
-	isPrivate := func(subnet netip.Prefix) bool { return slices.ContainsFunc(private, subnet.Overlaps) }
-	return s.VPCs == nil && slices.ContainsFunc(s.CIDRs, isPrivate)
+// overlapsPrivateSpace reports whether a prefix has private addresses, including the shared address space of RFC 6598.
+func overlapsPrivateSpace(p netip.Prefix) bool {
+	private := append(iputil.PrivatePrefixes(), netip.MustParsePrefix("100.64.0.0/10"))
+	return slices.ContainsFunc(private, p.Overlaps)
+}
+
+// MayLeadTo reports whether a default route to the network can lead to an address. The internet does not route private
+// addresses, so those need a sign in the spec: a private subnet in their IP family, a routable prefix, or a DNS server.
+func (s *ExternalNetworkSpec) MayLeadTo(addr netip.Addr) bool {
+	if !overlapsPrivateSpace(iputil.HostPrefix(addr)) {
+		return true
+	}
+
+	hasPrivateSubnet := slices.ContainsFunc(s.CIDRs, func(subnet netip.Prefix) bool {
+		return subnet.Addr().Is4() == addr.Is4() && overlapsPrivateSpace(subnet)
+	})
+	return hasPrivateSubnet || iputil.ContainsAddr(s.RoutablePrefixes, addr) || slices.Contains(s.DNSServers, addr)
 }
 
 // IsRouted reports whether each chassis is the network's upstream router.

@@ -8,6 +8,7 @@ import (
 
 	"go4.org/netipx"
 
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
 
@@ -151,6 +152,46 @@ func (t *RoutingTable) Lookup(destination netip.Addr) (RouteEntry, bool) {
 		return e, true
 	}
 	return RouteEntry{}, false
+}
+
+// ExplainDeadEnd returns "" unless a private address takes a gateway's default route to the internet, where no host has
+// that address. The packets do leave the VPC, so only a promise that they arrive may depend on the result.
+func (t *RoutingTable) ExplainDeadEnd(addr netip.Addr) string {
+	entry, _ := t.Lookup(addr)
+	if entry.Type != RouteGateway || entry.Prefix.Bits() != 0 {
+		return ""
+	}
+
+	name := entry.Owner.Spec.(*GatewaySpec).Network
+	network := getNetwork(t.view, name)
+	if network == nil || network.Spec.(*ExternalNetworkSpec).MayLeadTo(addr) {
+		return ""
+	}
+	return fmt.Sprintf("%s is a private address, but takes the default route to the public addresses of %s", addr, NetworkID(name))
+}
+
+// DescribePendingPeerings names the Peerings that are not active, if one of them might otherwise take the packets for an
+// address. It returns "" if there is none. It does not read the addresses of those peers, which the caller may not know.
+func (t *RoutingTable) DescribePendingPeerings(addr netip.Addr) string {
+	entry, routed := t.Lookup(addr)
+	if routed && entry.Type != RouteGateway && entry.Type != RouteBlocked && entry.Type != RouteNextHop {
+		return ""
+	}
+
+	var names []string
+	for _, peering := range List(t.view, t.vpc, KindPeering) {
+		if _, active := LinkOf(t.view, peering); !active {
+			names = append(names, peering.Metadata.Name)
+		}
+	}
+
+	switch len(names) {
+	case 0:
+		return ""
+	case 1:
+		return fmt.Sprintf("Peering %s is not active, so the packets for %s do not go to that peer", names[0], addr)
+	}
+	return fmt.Sprintf("Peerings %s are not active, so the packets for %s do not go to those peers", diag.Abbreviate(names), addr)
 }
 
 // Destinations returns all addresses for which Lookup returns an entry of the owner, other than RouteBlocked.

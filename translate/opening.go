@@ -51,6 +51,11 @@ const (
 // IsOpeningRow reports whether a key is that of an ACL row that applies ingress rules on the sender's hypervisor.
 func IsOpeningRow(key string) bool { return strings.HasPrefix(key, openingKeyPrefix) }
 
+// IsActiveOpeningRow reports whether an ACL row is such a row, and can match packets. That needs OVN 24.03.
+func IsActiveOpeningRow(row *nbdb.ACL) bool {
+	return IsOpeningRow(row.ExternalIDs[KeyKey]) && row.Match != match.Render(match.Or())
+}
+
 // IsMarkRow reports whether a key is that of a QoS row that sets or removes the mark. Unlike other QoS rows, it decides which packets pass.
 func IsMarkRow(key string) bool { return strings.HasPrefix(purposeOf(key), "mark/") }
 
@@ -71,7 +76,8 @@ func (b *builder) matchMarkedByRouter() match.Expr {
 	return match.And(matchMarked(), match.Port(match.Inport, SwitchRouterPortName(m.VPC, m.Name)))
 }
 
-func tierSetName(vpc string, family model.IPFamily) string {
+// TierSetName returns the name of the address set between whose addresses a VPC marks packets.
+func TierSetName(vpc string, family model.IPFamily) string {
 	return addressSetName(PortGroupName(vpc, "_tiers"), family)
 }
 
@@ -89,7 +95,7 @@ func (b *builder) addTierSets(spec *model.VPCSpec) {
 
 	for _, family := range []model.IPFamily{model.IPv4, model.IPv6} {
 		key := VPCKey(vpc) + "/tiers/" + string(family)
-		row := &nbdb.AddressSet{UUID: b.rowUUID(nbdb.AddressSetTable, key), Name: tierSetName(vpc, family), ExternalIDs: b.ownerLabels(key)}
+		row := &nbdb.AddressSet{UUID: b.rowUUID(nbdb.AddressSetTable, key), Name: TierSetName(vpc, family), ExternalIDs: b.ownerLabels(key)}
 		for _, p := range prefixes {
 			if isInFamily(p, family) {
 				row.Addresses = append(row.Addresses, p.String())
@@ -125,7 +131,7 @@ func (b *builder) listTierSpace(spec *model.VPCSpec) []netip.Prefix {
 // of a connection, because its twin has forwarded the requests.
 func (b *builder) matchNewRouted(vpc string) match.Expr {
 	inTiers := func(field match.Field, vpc string, family model.IPFamily) match.Expr {
-		return match.AddrsOrSets(field, nil, withoutIncrementalUpdates([]string{tierSetName(vpc, family)})...)
+		return match.AddrsOrSets(field, nil, withoutIncrementalUpdates([]string{TierSetName(vpc, family)})...)
 	}
 	v4 := match.And(inTiers(match.IP4Src, b.resource.Scope(), model.IPv4), inTiers(match.IP4Dst, vpc, model.IPv4))
 	v6 := match.And(inTiers(match.IP6Src, b.resource.Scope(), model.IPv6), inTiers(match.IP6Dst, vpc, model.IPv6))

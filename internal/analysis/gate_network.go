@@ -124,15 +124,21 @@ func reduceNetwork(network model.ExternalNetworkSpec, uplink model.Uplink) model
 
 // changesExpectedSubnet reports whether an external network gains or loses an address that an expectation names.
 // That changes no traffic, but an expectation from outside to an address is valid only for the addresses of the network.
+// Likewise, allowed traffic to a private address needs a network that may lead there.
 func (c Change) changesExpectedSubnet(id model.ID) bool {
 	before, after, ok := c.getNetworkSpecs(id)
-	if !ok || slices.Equal(before.CIDRs, after.CIDRs) {
+	if !ok {
+		return false
+	}
+	keepsPrefixes := slices.Equal(before.CIDRs, after.CIDRs) && slices.Equal(before.RoutablePrefixes, after.RoutablePrefixes)
+	if keepsPrefixes && slices.Equal(before.DNSServers, after.DNSServers) {
 		return false
 	}
 
 	for _, r := range model.List(c.After, c.VPC, model.KindExpectation) {
 		for _, addr := range model.ListExpectedAddresses(r) {
-			if iputil.ContainsAddr(before.CIDRs, addr) != iputil.ContainsAddr(after.CIDRs, addr) {
+			changesSubnet := iputil.ContainsAddr(before.CIDRs, addr) != iputil.ContainsAddr(after.CIDRs, addr)
+			if changesSubnet || before.MayLeadTo(addr) != after.MayLeadTo(addr) {
 				return true
 			}
 		}

@@ -139,6 +139,8 @@ func TestTraceCoversEveryHolderOfATierRouteNextHop(t *testing.T) {
 	requireTracedPaths(t, buildTracedFirewallSpec("virtualIP: fw", pair), map[string][]string{
 		"app-1 198.51.100.7 tcp/443":  {`^app-1>fw-1 forwarded`, disabled},
 		"outside 203.0.113.50 tcp/80": {`^>fw-1 forwarded`, disabled, `^>web-1 delivered`},
+		// The router keeps a packet for its own address, unless the next hop is an attachment.
+		"app-1 203.0.113.10 udp/53": {`^app-1> no-host; .*Gateway out does not forward this traffic to an attachment$`},
 	})
 	requireTracedPaths(t, buildTracedFirewallSpec("virtualIP: fw", document("VirtualIP", "v", "fw", "tier: dmz")), map[string][]string{
 		"app-1 198.51.100.7 tcp/443": {`^app-1> no-host; .*, but virtual IP fw has no attachments$`},

@@ -33,7 +33,8 @@ func TestVerifyAndReachAgreeWithOracleOnAddresses(t *testing.T) {
 func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer, seen coverage) {
 	allow := f.verify(p.Src.String(), p.Dst.String(), p, model.Allow)
 	works := answer.SatisfiesAllow()
-	if f.actual.LacksHolder(p) || f.isFreePoolAddress(p.Dst) || answer.LosesHandshake(p) || answer.LacksReturnRoute(p) {
+	lacksReceiver := f.actual.LacksHolder(p) || f.isFreePoolAddress(p.Dst) || answer.LeavesForDeadEnd(p)
+	if lacksReceiver || answer.LosesHandshake(p) || answer.LacksReturnRoute(p) {
 		works = oracle.Bound{}
 	}
 	if seen.contradicts("an allow holds if the connection works", works, allow.Holds) {

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"net/netip"
 	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -27,6 +28,22 @@ func (v *VPC) LacksHolder(p Packet) bool {
 		return false
 	}
 	return !slices.ContainsFunc(v.listUsers(a), func(g *Guest) bool { return g.Enabled })
+}
+
+// IsDeadEnd reports whether a private address takes the default route to a network that has no private subnet in its
+// family, and does not route it. The generated DNS servers are in the subnets of their networks.
+func (v *VPC) IsDeadEnd(a netip.Addr) bool {
+	isPrivate := func(a netip.Addr) bool { return a.IsPrivate() || netip.MustParsePrefix("100.64.0.0/10").Contains(a) }
+	e, _ := v.lookUp(a)
+	if !isPrivate(a) || e.gateway == nil || e.prefix.Bits() != 0 || contains(e.gateway.routable, a) {
+		return false
+	}
+	return !slices.ContainsFunc(e.gateway.allSubnets, func(p netip.Prefix) bool { return p.Addr().Is4() == a.Is4() && isPrivate(p.Addr()) })
+}
+
+// LeavesForDeadEnd reports whether a packet for such an address leaves through a gateway on one of its regular paths.
+func (a Answer) LeavesForDeadEnd(p Packet) bool {
+	return slices.ContainsFunc(a.Regular, func(path Path) bool { return path.Exit != nil && path.Exit.VPC.IsDeadEnd(p.Dst) })
 }
 
 func (p Packet) needsHandshake() bool {
@@ -71,7 +88,8 @@ func (a Answer) LacksReturnRoute(p Packet) bool {
 
 	return slices.ContainsFunc(a.Regular, func(path Path) bool {
 		if path.Sender == nil {
-			return false // a gateway accepts only the sources that are routed to it
+			// A gateway accepts only the sources that are routed to it, but that route may lead nowhere.
+			return path.Entry != nil && path.Entry.VPC.IsDeadEnd(p.Src)
 		}
 
 		home := path.Sender.Tier.VPC

@@ -85,6 +85,7 @@ type Gateway struct {
 
 	snat         bool
 	blocked      []netip.Prefix // of its network
+	routable     []netip.Prefix // of its network
 	subnets      []netip.Prefix // those of its network in which it has an address
 	allSubnets   []netip.Prefix // of its network
 	destinations []netip.Prefix // of its routes
@@ -246,6 +247,7 @@ func (v *VPC) addGateways(resources []*model.Resource) {
 		g.snat = *spec.SNAT && findInFamily(g.Addresses, netip.IPv4Unspecified()).IsValid()
 		g.IsBridged = network.Mode == model.NetworkBridged
 		g.blocked = network.BlockedPrefixes
+		g.routable = network.RoutablePrefixes
 		g.allSubnets = network.CIDRs
 		for _, subnet := range network.CIDRs {
 			if slices.ContainsFunc(g.Addresses, subnet.Contains) {

@@ -61,6 +61,17 @@ func (v *VPC) divert(path Path, in link, r *route) []Path {
 	return v.deliver(path, path.NextHop)
 }
 
+// DropBeforeVirtualIP changes the paths on which a tier route takes a packet for the router's own address to a virtual IP.
+// Only OVN 23.03 delivers such a packet.
+func (v *VPC) DropBeforeVirtualIP(paths []Path) {
+	for i, path := range paths {
+		isVirtual := slices.ContainsFunc(v.virtualIPs, func(ip virtualIP) bool { return slices.Contains(ip.addresses, path.NextHop) })
+		if path.Diversion == DivertedOutbound && isVirtual && v.isRouterAddress(path.Packet.Dst) {
+			paths[i].Outcome = api.OutcomeDropped
+		}
+	}
+}
+
 // mayBeForListener reports whether a packet is addressed to a listener of a service, or is a fragment that could be.
 func (v *VPC) mayBeForListener(p Packet) bool {
 	_, isBalanced := v.balance(Path{Packet: p})

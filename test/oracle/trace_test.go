@@ -69,7 +69,9 @@ func (f *fixture) checkTrace(in trace.Input, p oracle.Packet, seen coverage) {
 	answer := f.actual.Ask(p)
 	answer.Regular = f.network.FollowToNeighbors(answer.Regular)
 	answer.Forged = f.network.FollowToNeighbors(answer.Forged)
-	if f.isFreePoolAddress(p.Dst) {
+	f.actual.DropBeforeVirtualIP(answer.Regular)
+	f.actual.DropBeforeVirtualIP(answer.Forged)
+	if f.isFreePoolAddress(p.Dst) || f.actual.IsDeadEnd(p.Dst) {
 		oracle.EndAtGateway(answer.Regular)
 		oracle.EndAtGateway(answer.Forged)
 	}

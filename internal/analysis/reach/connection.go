@@ -319,6 +319,9 @@ func (p *Policy) verifyConnections(v *verdict, from, to *endpoint, wanted traffi
 		var lost losses
 		connections, lost = p.followPackets(from, to, wanted)
 		v.addLosses(from, to, lost)
+		if p.findOutboundRoute(from, to.address) == nil { // the next hop of a tier route may have its own way there
+			v.addLosses(from, to, loseAll(wanted, p.table.ExplainDeadEnd(to.address)))
+		}
 	} else {
 		connections = p.findDeliveries(from, to, wanted)
 	}

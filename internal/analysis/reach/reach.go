@@ -131,6 +131,17 @@ func (p *Policy) listReachNotes(paths []api.ReachPath, from, to []*endpoint, wan
 	}
 
 	for _, e := range slices.Concat(from, to) {
+		if !e.isOutsideAddress() || p.frontends[e.address] != nil {
+			continue
+		}
+		for _, note := range []string{p.table.ExplainDeadEnd(e.address), p.table.DescribePendingPeerings(e.address)} {
+			if note != "" && !slices.Contains(notes, note) {
+				notes = append(notes, note)
+			}
+		}
+	}
+
+	for _, e := range slices.Concat(from, to) {
 		isUnanalyzedPeer := e.kind == kindPeer && e.peer.policy == nil
 		if !isUnanalyzedPeer {
 			continue

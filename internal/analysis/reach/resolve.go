@@ -205,6 +205,9 @@ func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role
 		return resolution{loss: LinkLocalLoss}
 	case model.RouteExternalNetwork, model.RouteGateway, model.RouteBlocked, model.RouteUnused:
 		// findConnections decides whether a gateway carries the traffic.
+		if reason := p.table.ExplainDeadEnd(addr); reason != "" && role == Source {
+			return resolution{endpoints: []*endpoint{e}, replyLoss: "the replies are lost: " + reason}
+		}
 	}
 	return resolution{endpoints: []*endpoint{e}}
 }

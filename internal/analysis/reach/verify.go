@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"go4.org/netipx"
 
@@ -143,6 +144,8 @@ func (p *Policy) verifyAllowed(ctx context.Context, v *verdict, from, to resolut
 		lose(wanted, "the endpoints have no address family in common for this traffic")
 	}
 
+	p.notePendingPeerings(v)
+
 	// A report shows a problem in place of the violations, so it mentions the other needs only once the rules pass.
 	if len(v.Violations) > 0 {
 		return nil
@@ -156,6 +159,20 @@ func (p *Policy) verifyAllowed(ctx context.Context, v *verdict, from, to resolut
 		lose(handshakes, from.replyLoss)
 	}
 	return nil
+}
+
+// notePendingPeerings names the Peerings that the author of an expectation may have had in mind.
+func (p *Policy) notePendingPeerings(v *verdict) {
+	for _, end := range []string{v.To, v.From} {
+		addr, err := netip.ParseAddr(end)
+		if err != nil || p.frontends[addr] != nil {
+			continue
+		}
+		if note := p.table.DescribePendingPeerings(addr); note != "" {
+			v.Note = strings.TrimPrefix(v.Note+"; "+note, "; ")
+			return
+		}
+	}
 }
 
 // listAddresses returns the addresses that one end of an expectation names, even if it resolves to no endpoint.

@@ -51,8 +51,11 @@ func (w *walker) translateAndForward(in *routerPort, p match.Packet) api.Outcome
 		w.translateDestination(in.place(), rule.row, &p, rule.logical.Addr())
 	}
 
-	if in.router.hasAddress(p.Dst) && !w.reroutesLocalPacket(in, p) {
-		return w.handleLocalPacket(in, p)
+	if in.router.hasAddress(p.Dst) {
+		if w.opts.KeepLocalPackets || !w.reroutesLocalPacket(in, p) {
+			return w.handleLocalPacket(in, p)
+		}
+		w.verdict.IsForRouter = true
 	}
 	if matchesPredicate(match.EthBcast, p) || matchesPredicate(match.IP4Mcast, p) || matchesPredicate(match.IP6Mcast, p) {
 		return w.dropPacket(in.place(), "broadcast and multicast are not routed")

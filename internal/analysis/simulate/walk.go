@@ -29,6 +29,8 @@ type WalkOptions struct {
 	SourceHolder string
 	// IgnoreEarlyDrops disables the ACL rows that drop packets before load balancing.
 	IgnoreEarlyDrops bool
+	// KeepLocalPackets keeps a tier route from taking the packets for an address of the router.
+	KeepLocalPackets bool
 }
 
 // Verdict is the result of tracing a packet. Steps has the whole path; the other fields summarize it.
@@ -46,6 +48,8 @@ type Verdict struct {
 	NextHop netip.Addr
 	// Rerouted is true if a tier route overrode the route. NextHop is then the next hop of that tier route.
 	Rerouted bool
+	// IsForRouter is true if a tier route took the packet, although the router has its destination address.
+	IsForRouter bool
 
 	// Replied is true if a router generated a reply, whose outcome the verdict describes.
 	Replied bool

@@ -26,6 +26,7 @@ type neighbor struct {
 	kind   neighborKind
 	tracer *tracer  // set for neighborVisible
 	entry  *gateway // set for neighborVisible: the neighbor's gateway at which the packets arrive
+	reason string   // set for neighborAbsent: why nobody has the address
 }
 
 type neighborKind int
@@ -33,7 +34,7 @@ type neighborKind int
 const (
 	neighborVisible neighborKind = iota
 	neighborHidden               // the caller may not view the VPC
-	neighborAbsent               // the address is in the pools of an external network, but no VPC has it
+	neighborAbsent               // the address is free in the pools of an external network, or is private but sent to the internet
 )
 
 // loadNeighbor sets t.neighbor if the destination is behind a gateway, and only another VPC can have it.
@@ -45,13 +46,18 @@ func (t *tracer) loadNeighbor(in Input, destination string) error {
 		return nil
 	}
 
+	if reason := t.table.ExplainDeadEnd(to); reason != "" {
+		t.neighbor = &neighbor{kind: neighborAbsent, reason: reason}
+		return nil
+	}
+
 	found, err := in.FindNeighbor(exit.Gateway, to)
 	if err != nil {
 		return err
 	}
 	if found == (model.Neighbor{}) {
 		if _, isInPool := model.FindPoolClaim(t.graph, t.vpc, to); isInPool {
-			t.neighbor = &neighbor{kind: neighborAbsent}
+			t.neighbor = &neighbor{kind: neighborAbsent, reason: reach.DescribeFreePoolAddress(to)}
 		}
 		return nil
 	}
@@ -99,7 +105,7 @@ func (t *tracer) traceToNeighbor(src, dst host, h traffic.Packet) ([]*walk, erro
 		case t.neighbor.kind == neighborHidden:
 			walks = append(walks, endOutside(local, api.OutcomeUnknown, "the address belongs to a VPC that you may not view"))
 		case t.neighbor.kind == neighborAbsent:
-			walks = append(walks, endOutside(local, api.OutcomeNoHost, reach.DescribeFreePoolAddress(dst.addr)))
+			walks = append(walks, endOutside(local, api.OutcomeNoHost, t.neighbor.reason))
 		default:
 			joined, err := t.neighbor.continueWalk(local, h)
 			if err != nil {

@@ -96,6 +96,9 @@ func (t *tracer) traceReply(client, server host, g *gateway, request *walk) (*ap
 			Verdict: string(api.OutcomeDropped),
 			Text:    "a longer route keeps the reply from crossing the peering",
 		}), nil
+
+	case client.kind == hostExternal && t.table.ExplainDeadEnd(client.addr) != "":
+		return t.stopReply(r, api.TraceHop{Verdict: string(api.OutcomeNoHost), Text: t.table.ExplainDeadEnd(client.addr)}), nil
 	}
 	return r, nil // the reply leaves the VPC
 }

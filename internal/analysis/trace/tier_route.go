@@ -57,7 +57,8 @@ func (t *tracer) splitByNextHop(src, dst host, h traffic.Packet, backend int) ([
 
 	// A path to "outside" ignores routes, so it would look the same for all holders. The comparison with
 	// ovn-trace does follow the route, and needs one of them.
-	if dst.kind == hostOutsideSample {
+	// A packet that the router drops has only one path too.
+	if dst.kind == hostOutsideSample || t.dropsBeforeNextHop(&receivers[0], v) {
 		receivers = receivers[:1]
 	}
 
@@ -67,6 +68,13 @@ func (t *tracer) splitByNextHop(src, dst host, h traffic.Packet, backend int) ([
 		copies = append(copies, dst)
 	}
 	return copies, nil
+}
+
+// dropsBeforeNextHop reports whether the router drops a packet for its own address, although a tier route takes it.
+// Only a next hop whose MAC ovn-northd knows overrides that drop (ovn-northd(8), ARP/ND Resolution). OVN 23.03
+// knows the MAC of a virtual IP's holder, but later versions learn it. nextHop may be nil.
+func (t *tracer) dropsBeforeNextHop(nextHop *host, v simulate.Verdict) bool {
+	return v.IsForRouter && nextHop != nil && nextHop.virtualIP != "" && t.canMark
 }
 
 // formatTierRouteHop returns the router's hop for a request or a reply that matches the policy of a tier route.

@@ -110,6 +110,8 @@ type tracer struct {
 
 	rows    map[rowName]nbdb.Row
 	network *simulate.Network
+	// canMark is true if the rows are for OVN 24.03 or later, where the sender's chassis applies ingress rules.
+	canMark bool
 
 	table         *model.RoutingTable
 	gateways      []*gateway
@@ -147,6 +149,7 @@ func newTracer(in Input) (*tracer, error) {
 		attachments: model.List(in.Graph, in.VPC, model.KindAttachment),
 		rows:        map[rowName]nbdb.Row{},
 		network:     network,
+		canMark:     slices.ContainsFunc(nbdb.All[*nbdb.ACL](in.Rows), translate.IsActiveOpeningRow),
 		table:       model.RoutingTableOf(in.Graph, in.VPC),
 		services:    model.Services(in.Graph, in.VPC),
 		chassis:     newPlacement(in),
@@ -381,18 +384,30 @@ func (t *tracer) buildRouteNotes(q api.TraceQuery, walks []*walk) []string {
 		return []string{"outside shows only what the rules allow: specify an IP address to follow routes, gateways and NAT"}
 	}
 
+	var notes []string
+	if note := cmp.Or(t.describePendingPeerings(q.To), t.describePendingPeerings(q.From)); note != "" {
+		notes = append(notes, note)
+	}
 	if t.peer != nil || !slices.ContainsFunc(walks, func(w *walk) bool { return w.Outcome == api.OutcomeNoRoute }) {
-		return nil
+		return notes
 	}
 
-	var notes []string
-	if model.HasPeerings(t.graph, t.vpc) {
+	if len(notes) == 0 && model.HasPeerings(t.graph, t.vpc) {
 		notes = append(notes, "no active peering offers the destination, so the packet reaches no peer: see ovn-vpc get peerings")
 	}
 	if len(t.gateways) == 0 {
 		notes = append(notes, "the VPC has no gateway: to see only what the rules allow, trace to outside")
 	}
 	return notes
+}
+
+// describePendingPeerings returns "" unless an endpoint is an address that a peer might have, whose Peering is not active.
+func (t *tracer) describePendingPeerings(endpoint string) string {
+	addr, err := netip.ParseAddr(endpoint)
+	if _, isOwn := t.frontends[addr.Unmap()]; err != nil || isOwn {
+		return ""
+	}
+	return t.table.DescribePendingPeerings(addr.Unmap())
 }
 
 // isTrackedPingToOtherGateway reports whether w is an answered ping from a

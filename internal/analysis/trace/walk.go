@@ -183,6 +183,13 @@ func (t *tracer) tracePath(src, dst host, h traffic.Packet, backend int) (*walk,
 		}
 	}
 
+	if t.dropsBeforeNextHop(dst.reroutedTo, shown) {
+		shown, err = t.walkRows(packet, simulate.WalkOptions{KeepLocalPackets: true})
+		if err != nil {
+			return nil, err
+		}
+	}
+
 	// The simulator knows only ports. Correct its outcome where the resources say more.
 	if isUnserved(dst, shown) || isUnheld(dst, shown) {
 		shown.Outcome = api.OutcomeNoHost

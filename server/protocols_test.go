@@ -39,7 +39,7 @@ func requireSameTraffic(t *testing.T, text string, data any) {
 	t.Helper()
 	var want traffic.Set
 	for term := range strings.SplitSeq(text, api.TermSeparator) {
-		for _, keyword := range []string{" from ", " to ", " via "} {
+		for _, keyword := range []string{api.RepliesRemark, " from ", " to ", " via "} {
 			term, _, _ = strings.Cut(term, keyword)
 		}
 		set, err := traffic.Parse(term)

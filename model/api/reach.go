@@ -65,7 +65,7 @@ func (r *ReachResult) Locate(find func(model.ID) *model.Resource) {
 type ReachPath struct {
 	From          Endpoint    `json:"from" doc:"Source of the traffic."`
 	To            Endpoint    `json:"to" doc:"Destination of the traffic."`
-	Traffic       string      `json:"traffic" doc:"Summary of all parts, as terms separated by ' + '."`
+	Traffic       string      `json:"traffic" doc:"Summary of all parts, as terms separated by ' + '. If a stateless ACL drops replies, a term ends with a remark such as '(replies dropped)'."`
 	Protocols     Protocols   `json:"protocols,omitzero" doc:"The protocols and port ranges of all parts together. A part may allow its traffic only for some addresses. Absent with omitProtocols."`
 	InTier        bool        `json:"inTier,omitempty" doc:"True if the traffic stays in one tier, and no security group applies."`
 	Forger        string      `json:"forger,omitempty" doc:"Set if the source is an address that a guest must forge. Names that guest, such as attachment web-1."`
@@ -81,7 +81,7 @@ const ViaResolver = "the DNS resolver"
 const TermSeparator = " + "
 
 // Terms splits Traffic into terms such as "tcp 80" and "tcp 22 from 10.0.1.0/25". The path allows
-// their union. Unlike Parts, the terms do not depend on rules or replies.
+// their union. Unlike Parts, the terms do not depend on rules.
 func (p ReachPath) Terms() []string { return strings.Split(p.Traffic, TermSeparator) }
 
 // ReachPart is a subset of a path's traffic that is treated uniformly.
@@ -107,6 +107,17 @@ func (p ReachPart) String() string {
 		text += " via static route"
 	}
 	return text
+}
+
+// RepliesRemark starts the end of a term whose replies do not all pass.
+const RepliesRemark = " (replies "
+
+// Term is like String, but also says if replies are dropped, as in "tcp 5432 (replies dropped)".
+func (p ReachPart) Term() string {
+	if p.Replies == "" {
+		return p.String()
+	}
+	return p.String() + RepliesRemark + p.Replies + ")"
 }
 
 // PacketSet is the exact set of packets behind a traffic description. It is not

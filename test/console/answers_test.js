@@ -61,6 +61,16 @@ scenario("the trace of a cell agrees with the cell", "#/vpcs/shop/reach", async 
   }
 });
 
+scenario("a cell shows that its replies are dropped", "#/vpcs/shop/reach", async (page) => {
+  await link(page, "app to db: tcp 5432").waitFor();
+  const tier = shop("Tier", "stateless", { cidrs: ["10.10.8.0/28"], acl: "stateless" });
+  const rules = [{ protocol: "tcp", ports: [5432], tiers: ["app"] }];
+  apply([shop("ACL", "stateless", { stateless: true, rules, defaults: { egress: "deny" } }), tier]);
+  await see(link(page, "app to stateless: tcp 5432 (replies dropped)"), "replies dropped");
+  cli("delete", "tier", "shop/stateless");
+  cli("delete", "acl", "shop/stateless");
+});
+
 const balancedDrop = {
   time: "2020-06-15T12:00:00Z",
   chassis: "hv1",

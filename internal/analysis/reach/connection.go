@@ -358,7 +358,7 @@ func (p *Policy) buildConnectionPath(ev *evaluator, from, to *endpoint, wanted t
 			path.Parts = append(path.Parts, c.adjustPart(part, possible))
 		}
 		for _, part := range summarizeParts(prod, c.to, c.headers) {
-			terms = append(terms, c.adjustPart(part, possible).String())
+			terms = append(terms, c.adjustPart(part, possible).Term())
 		}
 	}
 

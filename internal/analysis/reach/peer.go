@@ -306,7 +306,7 @@ func (ev *evaluator) buildPeerPath(from, to *endpoint, wanted traffic.Set) api.R
 		destinations = append(destinations, to.guest.routed)
 	}
 
-	// The summary has the same traffic as the parts, but is not split by rules and replies.
+	// The summary has the same traffic as the parts, but is not split by rules.
 	var parts, summary []api.ReachPart
 	for _, source := range sources {
 		for _, destination := range destinations {

@@ -297,11 +297,9 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 	path.Parts = ev.buildParts(prod, src, dst, wanted)
 
 	// path.Traffic summarizes the parts. If two rules allow tcp 22 and tcp 80, there can be two parts, but the
-	// summary must have one term for both ports. The same goes for parts that differ only in their replies.
+	// summary must have one term for both ports.
 	summary := path.Parts
-	repliesDiffer := slices.ContainsFunc(path.Parts, func(p api.ReachPart) bool { return p.Replies != path.Parts[0].Replies })
-	mayBeSplit := ev.trackRules || repliesDiffer
-	if len(path.Parts) > 1 && mayBeSplit {
+	if len(path.Parts) > 1 && ev.trackRules {
 		summary = summarizeParts(prod, dst, wanted)
 	}
 	path.Traffic = joinTerms(summary)
@@ -311,18 +309,35 @@ func (ev *evaluator) buildPath(from, to *endpoint, wanted traffic.Set) api.Reach
 func joinTerms(parts []api.ReachPart) string {
 	terms := make([]string, len(parts))
 	for i, part := range parts {
-		terms[i] = part.String()
+		terms[i] = part.Term()
 	}
 	return strings.Join(terms, api.TermSeparator)
 }
 
-// summarizeParts returns the allowed traffic in as few parts as possible, without rules and replies.
+// summarizeParts returns the allowed traffic in as few parts as possible, without rules.
 func summarizeParts(prod *product[cell, outcome], to *endpoint, wanted traffic.Set) (parts []api.ReachPart) {
+	type result struct {
+		isAllowed bool
+		replies   string
+	}
+	withoutRules := &product[cell, result]{
+		meter:      prod.meter,
+		src:        prod.src,
+		dst:        prod.dst,
+		replyCases: prod.replyCases,
+		combine: func(f traffic.Family, ingress, egress cell, replyCase int) result {
+			o := prod.combine(f, ingress, egress, replyCase)
+			return result{o.isAllowed(), o.replies}
+		},
+	}
+
 	possible := prod.possibleTraffic()
-	for _, f := range reduceToAllowed(prod).listFlows(func(allowed bool) bool { return allowed }) {
+	for _, f := range withoutRules.listFlows(func(r result) bool { return r.isAllowed }) {
 		f.traffic = f.traffic.Intersect(wanted)
 		if !f.traffic.Empty() {
-			parts = append(parts, newPart(f, possible, to))
+			part := newPart(f, possible, to)
+			part.Replies = f.value.replies
+			parts = append(parts, part)
 		}
 	}
 	return parts

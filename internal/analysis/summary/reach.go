@@ -52,14 +52,15 @@ func MergeParts(r *api.ReachResult) []Row {
 
 // newPathEntry returns the entry for a text such as "tcp 22 from 10.0.1.0/25".
 func newPathEntry(path api.ReachPath, traffic string) *entry {
+	packets, _, _ := strings.Cut(traffic, api.RepliesRemark)
 	e := &entry{
 		from:          path.From,
 		to:            path.To,
 		newGuestsOnly: path.NewGuestsOnly,
 		facts: facts{
 			traffic: traffic,
-			from:    newSide(path.From, strings.Contains(traffic, " from ")),
-			to:      newSide(path.To, strings.Contains(traffic, " to ")),
+			from:    newSide(path.From, strings.Contains(packets, " from ")),
+			to:      newSide(path.To, strings.Contains(packets, " to ")),
 		},
 	}
 	if path.Forger != "" {

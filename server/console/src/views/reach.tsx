@@ -124,6 +124,7 @@ const cellClasses = {
   all: "all traffic",
   some: "some traffic",
   outbound: "to outside",
+  unanswered: "replies dropped",
   "in-tier": "inside a tier",
   none: "no traffic",
 };
@@ -132,6 +133,7 @@ function classifyCell(path: Path | undefined, exposed: ReadonlySet<string> | und
   if (!path) return "none";
   // A cell must not look harmless while the exposure is unknown.
   if (path.from.kind === "outside") return !exposed || exposed.has(formatEndpoint(path.to)) ? "exposed" : "inbound";
+  if (path.parts.some((part) => part.replies === "dropped")) return "unanswered";
   if (path.to.kind === "outside") return "outbound";
   if (path.inTier) return "in-tier";
   return path.traffic === "all" ? "all" : "some";

@@ -2,6 +2,7 @@ package live
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/explain"
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/reach"
@@ -24,11 +25,19 @@ type causeFinder struct {
 	keys map[string]string
 	// matchers has a matcher for each ACL that a packet has needed, by name. It is nil if the ACL is too complex.
 	matchers map[string]reach.ACLMatcher
+	// groupMatchers does the same for security groups, by their joined names.
+	groupMatchers map[string]reach.GroupMatcher
 }
 
 // newCauseFinder translates the VPC's structure, which is cheaper for the database than reading its rows.
 func newCauseFinder(owner, vpc string, graph *model.Graph) (*causeFinder, error) {
-	f := &causeFinder{vpc: vpc, graph: graph, keys: map[string]string{}, matchers: map[string]reach.ACLMatcher{}}
+	f := &causeFinder{
+		vpc:           vpc,
+		graph:         graph,
+		keys:          map[string]string{},
+		matchers:      map[string]reach.ACLMatcher{},
+		groupMatchers: map[string]reach.GroupMatcher{},
+	}
 	translator := translate.New(owner, graph)
 	for _, r := range model.Structure(graph, vpc) {
 		fragment, err := translator.Fragment(r)
@@ -44,6 +53,9 @@ func newCauseFinder(owner, vpc string, graph *model.Graph) (*causeFinder, error)
 	return f, nil
 }
 
+// beforeChange follows the name of a cause that the present rules do not confirm.
+const beforeChange = " (before a change)"
+
 // explain sets By and Reason.
 func (f *causeFinder) explain(d *api.Drop) {
 	key, exists := f.keys[d.Row]
@@ -53,45 +65,86 @@ func (f *causeFinder) explain(d *api.Drop) {
 	}
 
 	if translate.IsMemberDefault(key) {
-		d.By = f.findMemberCause(d, translate.IsRoutedMemberDefault(key))
+		f.explainMemberDefault(d, key)
 	} else if decision := explain.DecisionOf(key, ""); decision != nil {
 		decision.Action = d.Action // the rule may have another action by now
-
-		// If the present ACL would decide otherwise, it has changed since the packet was denied,
-		// and the number may belong to another rule by now.
-		if current, ok := f.matchACL(decision.ACL, d); ok && decision.Rule > 0 && current != *decision {
-			d.Reason = decision.Name() + " (before a change)"
-			return
-		}
-		d.By = []api.Decision{*decision}
+		f.explainRule(d, *decision)
 	}
-
-	d.Reason = cmp.Or(api.JoinDecisions(d.By), translate.DescribeACL(key), "built-in filter "+d.Row)
+	d.Reason = cmp.Or(d.Reason, api.JoinDecisions(d.By), translate.DescribeACL(key), "built-in filter "+d.Row)
 }
 
-// findMemberCause returns the ACL's default or the defaults of the security groups, which share one row
-// for routed packets. It uses the current rules and groups, and returns nil if these do not tell.
-func (f *causeFinder) findMemberCause(d *api.Drop, isRouted bool) (decisions []api.Decision) {
-	// A routed packet must pass the tier's ACL too. The groups are the cause only if the ACL allows the packet.
-	if isRouted {
+// explainRule handles a packet that the row of an ACL's rule or default has logged.
+func (f *causeFinder) explainRule(d *api.Drop, logged api.Decision) {
+	current, ok := f.matchACL(logged.ACL, d)
+	if !ok || logged.Rule == 0 || current == logged {
+		d.By = []api.Decision{logged}
+		return
+	}
+
+	// If an earlier rule allows a member's packet but its groups do not, the packet goes on to the later rules.
+	isAllowedEarlier := current.Action == model.Allow && current.Rule > 0 && current.Rule < logged.Rule
+	if groups, _ := f.findDenyingGroups(d); isAllowedEarlier && groups != nil {
+		d.By = append(groups, logged)
+		return
+	}
+
+	// The ACL has changed since the packet was denied, and the number may belong to another rule by now.
+	d.Reason = logged.Name() + beforeChange
+}
+
+// explainMemberDefault handles a member's packet that no rule has allowed. The row does not name the groups, and for a
+// routed packet it stands for the ACL's default too. So only a default that would still deny the packet is named.
+func (f *causeFinder) explainMemberDefault(d *api.Drop, key string) {
+	groups, isKnown := f.findDenyingGroups(d)
+	unconfirmed := api.RuleHits{Direction: d.Direction}.Name()
+
+	if translate.IsRoutedMemberDefault(key) {
 		acl := f.graph.Get(model.ID{Kind: model.KindTier, VPC: f.vpc, Name: d.Tier}).Spec.(*model.TierSpec).ACL
 		current, ok := f.matchACL(acl, d)
 		if !ok {
-			return nil
+			return
 		}
-		if current.Action != model.Allow {
-			return []api.Decision{{ACL: acl, Direction: d.Direction, Action: d.Action}}
+		if current.Rule == 0 && current.Action == d.Action {
+			d.By = []api.Decision{{ACL: acl, Direction: d.Direction, Action: d.Action}}
+			return
 		}
+		unconfirmed = string(d.Direction) + " default"
 	}
 
+	d.By = groups
+	if isKnown && groups == nil {
+		d.Reason = unconfirmed + beforeChange
+	}
+}
+
+// findDenyingGroups returns the defaults of the attachment's security groups, if those would now deny a packet.
+// isKnown is false if the attachment is gone, or its groups are too complex.
+func (f *causeFinder) findDenyingGroups(d *api.Drop) (defaults []api.Decision, isKnown bool) {
 	attachment := f.graph.Get(model.ID{Kind: model.KindAttachment, VPC: f.vpc, Name: d.Attachment})
 	if attachment == nil {
-		return nil
+		return nil, false
 	}
-	for _, group := range attachment.Spec.(*model.AttachmentSpec).SecurityGroups {
-		decisions = append(decisions, api.Decision{SecurityGroup: group, Direction: d.Direction, Action: d.Action})
+	groups := attachment.Spec.(*model.AttachmentSpec).SecurityGroups
+	if len(groups) == 0 {
+		return nil, true
 	}
-	return decisions
+
+	names := strings.Join(groups, api.GroupSeparator)
+	if _, isCompiled := f.groupMatchers[names]; !isCompiled {
+		f.groupMatchers[names], _ = reach.NewGroupMatcher(f.graph, attachment)
+	}
+	allows := f.groupMatchers[names]
+	if allows == nil {
+		return nil, false
+	}
+	if allows(d.Direction, d.RemoteAddress(), toTrafficPacket(d.PacketHeader)) {
+		return nil, true
+	}
+
+	for _, group := range groups {
+		defaults = append(defaults, api.Decision{SecurityGroup: group, Direction: d.Direction, Action: model.Deny})
+	}
+	return defaults, true
 }
 
 // matchACL returns the rule that would now decide a packet, or false if the ACL is too complex.

@@ -14,7 +14,8 @@
 //  3. It merges the two entries into one connection from web-1 to db-1, and applies the user's filter.
 //  4. It adds what the list may lack: here, the connections on hv3. A silent agent does not fail the query.
 //
-// Denied packets and hits take the same steps. For them, step 3 maps OVN's ACL rows to the user's rules.
+// Denied packets and hits take the same steps. For them, step 2 asks all agents, because a chassis keeps those results
+// after its guests have left. Step 3 maps OVN's ACL rows to the user's rules.
 //
 // # Words
 //
@@ -29,7 +30,7 @@
 //
 // Start with reader.go, which is step 1. Then read the files of one query, from left to right:
 //
-//	denied packets   drops.go, cause.go, cursor.go
+//	denied packets   drops.go, cause.go, traceable.go, cursor.go
 //	hits             hits.go, rules.go
 //	connections      connections.go, connection_merge.go, coverage.go
 package live

@@ -29,11 +29,23 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 	if err := r.addPeerChassis(ctx, p); err != nil {
 		return nil, err
 	}
+	if err := r.addOtherAgents(ctx, p); err != nil {
+		return nil, err
+	}
 
-	answers := r.Agents.ReadDrops(ctx, p.agents, q.VPC, func(chassis string) uint64 { return positions[hashChassis(chassis)] })
+	// A client that is following asks often, and needs only those other agents that have known the VPC.
+	getPosition := func(chassis string) uint64 { return positions[hashChassis(chassis)] }
+	if after != "" {
+		maps.DeleteFunc(p.otherAgents, func(chassis, _ string) bool { return getPosition(chassis) == 0 })
+	}
+
+	answers := r.Agents.ReadDrops(ctx, p.listAllAgents(), q.VPC, getPosition)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	maps.DeleteFunc(answers.Values, func(chassis string, answer api.AgentDrops) bool {
+		return p.isOther(chassis) && len(answer.Items) == 0
+	})
 
 	vpc := p.graph.Get(model.VPCID(q.VPC))
 	list := &api.DropList{
@@ -43,7 +55,9 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 	}
 	for chassis, answer := range answers.Values {
 		positions[hashChassis(chassis)] = answer.Position
-		list.Since = later(list.Since, answer.Since)
+		if !p.isOther(chassis) {
+			list.Since = later(list.Since, answer.Since)
+		}
 	}
 	if !list.Since.IsZero() {
 		list.Since = later(list.Since, later(p.createdAt, vpc.State.LoggingSince))
@@ -62,6 +76,7 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 	}
 	for i := range list.Items {
 		causes.explain(&list.Items[i])
+		list.Items[i].Traceable = causes.isTraceable(list.Items[i])
 	}
 	return list, nil
 }

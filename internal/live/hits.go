@@ -2,10 +2,12 @@ package live
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	agentclient "github.com/ovn-vpc/ovn-vpc/internal/agent/client"
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -24,55 +26,67 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 	if err := r.addPeerChassis(ctx, p); err != nil {
 		return nil, err
 	}
+	if err := r.addOtherAgents(ctx, p); err != nil {
+		return nil, err
+	}
 	rows, err := r.Source.ReadRows(ctx, vpc, nil)
 	if err != nil {
 		return nil, err
 	}
 
-	answers := r.Agents.ReadHits(ctx, p.agents, vpc)
+	answers := r.Agents.ReadHits(ctx, p.listAllAgents(), vpc)
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	return r.sumHits(p, indexRules(p, nbdb.NewState(rows...)), answers), nil
+}
 
-	// The agents count by ACL row. Add up the rows of each rule, over all tiers and chassis.
-	switches := indexRules(nbdb.NewState(rows...))
+// sumHits adds up the rows of each rule, over all tiers and chassis. switches has the rows of each tier.
+func (r *Reader) sumHits(p *placement, switches map[string]switchRules, answers agentclient.Answers[api.AgentHits]) *api.HitReport {
+	maps.DeleteFunc(answers.Values, func(chassis string, answer api.AgentHits) bool {
+		return p.isOther(chassis) && !slices.ContainsFunc(answer.Switches, hasHits)
+	})
+
 	totals := map[ruleID]total{}
 	gaps := map[string]string{}
 	for chassis, answer := range answers.Values {
 		for _, sw := range answer.Switches {
 			tier, isCurrent := p.tiers[sw.Datapath]
-			if !isCurrent {
-				continue
-			}
-			if hasCountedBefore(sw, p.createdAt) {
+			switch rules := switches[tier]; {
+			case !isCurrent:
+			case p.isOther(chassis):
+				if !hasCountedBefore(sw, p.createdAt) {
+					rules.addFormerHits(totals, sw)
+				}
+			case hasCountedBefore(sw, p.createdAt):
 				gaps[chassis] = "the counters of tier " + tier + " are older than the VPC's record, so they may include an earlier VPC"
-				continue
-			}
-
-			rules := switches[translate.SwitchName(vpc, tier)]
-			rules.addHits(totals, sw)
-			if sw.HasOldFlows || rules.isAheadOf(sw) {
-				gaps[chassis] = "the chassis has not applied the current rules of tier " + tier
+			default:
+				rules.addHits(totals, sw)
+				if sw.HasOldFlows || rules.isAheadOf(sw) {
+					gaps[chassis] = "the chassis has not applied the current rules of tier " + tier
+				}
 			}
 		}
 	}
 
 	report := &api.HitReport{
-		Rules:      listRules(p.graph, vpc),
+		Rules:      listRules(p.graph, p.vpc),
 		Answered:   len(answers.Values),
 		Unanswered: r.listUnanswered(p, answers.Failures, gaps),
 		Stopped:    len(p.stopped),
 	}
 
-	// A rule must not look unused if its hits may be on a chassis that has not answered.
+	// A rule must not look unused if its hits may be on a chassis that has not answered. A sender may have run on any chassis.
 	hasUnansweredGuest := p.findTiersOn(report.Unanswered)
+	hasUnansweredSender := len(report.Unanswered) > 0 || len(answers.Failures) > 0
 	for _, tier := range p.tiers {
-		for _, row := range switches[translate.SwitchName(vpc, tier)] {
-			hasUnansweredSender := row.countsAtSender && len(report.Unanswered) > 0
+		for _, row := range switches[tier] {
+			lacksSender := row.countsAtSender && hasUnansweredSender
+			if !hasUnansweredGuest[tier] && !lacksSender {
+				continue
+			}
 			for _, id := range row.rules {
-				if hasUnansweredGuest[tier] || hasUnansweredSender {
-					totals[id] = totals[id].markPartial()
-				}
+				totals[id] = totals[id].markPartial()
 			}
 		}
 	}
@@ -81,7 +95,11 @@ func (r *Reader) Hits(ctx context.Context, vpc string) (*api.HitReport, error) {
 		id := ruleID{rule.ACL, rule.SecurityGroup, rule.Direction, rule.Rule}
 		totals[id].fill(&report.Rules[i], r.Now())
 	}
-	return report, nil
+	return report
+}
+
+func hasHits(sw api.AgentSwitchHits) bool {
+	return slices.ContainsFunc(sw.Rows, func(row api.AgentRowHits) bool { return row.Packets > 0 })
 }
 
 // maxClockError is how much too early an agent can date the start of a counter.
@@ -115,43 +133,82 @@ type rowRules struct {
 	countsAtSender bool
 }
 
-// indexRules returns the rows of each switch, by its name.
-func indexRules(rows *nbdb.State) map[string]switchRules {
+// indexRules returns the rows of each tier's switch, by the name of the tier.
+func indexRules(p *placement, rows *nbdb.State) map[string]switchRules {
 	index := map[string]switchRules{}
-	for name, uuids := range nbdb.ListSwitchACLs(rows) {
+	bySwitch := nbdb.ListSwitchACLs(rows)
+	for _, tier := range model.List(p.graph, p.vpc, model.KindTier) {
+		name := tier.Metadata.Name
 		index[name] = switchRules{}
-		for _, uuid := range uuids {
-			if row := nbdb.Lookup[*nbdb.ACL](rows, uuid); row != nil {
-				rules := listRulesOfRow(row)
-				id := api.NewACLRowID(row.Direction, row.Priority, row.Match)
-				namesSetOrGroup := strings.ContainsAny(row.Match, "$@") // $address_set or @port_group
-				index[name][id] = rowRules{
-					rules:          rules,
-					isEverywhere:   len(rules) > 0 && !namesSetOrGroup,
-					countsAtSender: translate.IsOpeningRow(row.ExternalIDs[translate.KeyKey]),
+		for _, uuid := range bySwitch[translate.SwitchName(p.vpc, name)] {
+			row := nbdb.Lookup[*nbdb.ACL](rows, uuid)
+			if row == nil {
+				continue
+			}
+
+			rules := listRulesOfRow(row)
+			if translate.IsRoutedMemberDefault(row.ExternalIDs[translate.KeyKey]) {
+				// The row also stands for the ACL's default, which a denied packet may name as its cause.
+				if direction := rules[0].direction; deniesByDefault(model.ACLOf(p.graph, tier), direction) {
+					rules = append(rules, ruleID{acl: tier.Spec.(*model.TierSpec).ACL, direction: direction})
 				}
+			}
+
+			namesSetOrGroup := strings.ContainsAny(row.Match, "$@") // $address_set or @port_group
+			index[name][api.NewACLRowID(row.Direction, row.Priority, row.Match)] = rowRules{
+				rules:          rules,
+				isEverywhere:   len(rules) > 0 && !namesSetOrGroup,
+				countsAtSender: translate.IsActiveOpeningRow(row),
 			}
 		}
 	}
 	return index
 }
 
+func deniesByDefault(acl *model.ACLSpec, direction model.Direction) bool {
+	if direction == model.Egress {
+		return acl.Defaults.Egress == model.Deny
+	}
+	return acl.Defaults.Ingress == model.Deny
+}
+
 // addHits adds the counters of one chassis to the totals.
 func (s switchRules) addHits(totals map[ruleID]total, hits api.AgentSwitchHits) {
-	// The chassis may have counted packets for a row that no longer exists. Those may belong to any
-	// of the present rules, so the counts are complete only since the last such packet.
-	gap := hits.CompleteSince
-	for _, row := range hits.Rows {
-		if _, exists := s[row.ACLRowID]; !exists {
-			gap = later(gap, row.LastHit)
-		}
-	}
-
+	gap := later(hits.CompleteSince, s.findLastLostHit(hits))
 	for _, row := range hits.Rows {
 		for _, id := range s[row.ACLRowID].rules {
 			totals[id] = totals[id].add(row, gap)
 		}
 	}
+}
+
+// addFormerHits is addHits for a chassis that no longer applies the rules. Its zeros do not show that a rule is unused.
+func (s switchRules) addFormerHits(totals map[ruleID]total, hits api.AgentSwitchHits) {
+	for _, row := range hits.Rows {
+		for _, id := range s[row.ACLRowID].rules {
+			if row.Packets > 0 {
+				totals[id] = totals[id].add(row, time.Time{})
+			}
+		}
+	}
+
+	lostHit := s.findLastLostHit(hits)
+	for _, row := range s {
+		for _, id := range row.rules {
+			totals[id] = totals[id].markLostHit(lostHit)
+		}
+	}
+}
+
+// findLastLostHit returns the time of the last packet that a chassis has counted for a row that no longer exists. Such
+// packets may belong to any of the present rules, so the counts are complete only since then.
+func (s switchRules) findLastLostHit(hits api.AgentSwitchHits) (last time.Time) {
+	for _, row := range hits.Rows {
+		if _, exists := s[row.ACLRowID]; !exists {
+			last = later(last, row.LastHit)
+		}
+	}
+	return last
 }
 
 // isAheadOf reports whether a chassis counts by older rules, because ovn-northd or ovn-controller lags.
@@ -211,12 +268,18 @@ type total struct {
 	lastHit                     time.Time
 	earliestStart               time.Time // of the rows with packets
 	latestGap                   time.Time // the last time at which any row can have missed a packet
+	lostHit                     time.Time // the last packet of a former guest that may have matched the rule
 	// isPartial is true if a chassis that applies the rule has not answered.
 	isPartial bool
 }
 
 func (t total) markPartial() total {
 	t.isPartial = true
+	return t
+}
+
+func (t total) markLostHit(at time.Time) total {
+	t.lostHit = later(t.lostHit, at)
 	return t
 }
 
@@ -249,7 +312,7 @@ func (t total) fill(hits *api.RuleHits, now time.Time) {
 	case t.isPartial, t.latestGap.IsZero():
 		// Nothing shows that the rule is unused, so Since stays absent.
 	default:
-		hits.Since = t.latestGap.Truncate(time.Second)
+		hits.Since = later(t.latestGap, t.lostHit).Truncate(time.Second)
 		hits.Recent = now.Sub(hits.Since) < minWatchTime
 	}
 }

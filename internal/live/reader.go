@@ -22,6 +22,7 @@ import (
 type Southbound interface {
 	ReadBindings(ctx context.Context, portsByVPC map[string][]string) (map[string]sbdb.Binding, error)
 	ListGuestChassis(ctx context.Context, vpcs []string) ([]string, error)
+	ReadHostnames(ctx context.Context) (map[string]string, error)
 	ReadChassisConfigs(ctx context.Context, chassis []string) (map[string]sbdb.ChassisConfig, error)
 	FindDatapaths(ctx context.Context, names []string) (map[string]string, error)
 }
@@ -62,6 +63,10 @@ type placement struct {
 	// agents has the URL of the agent of each chassis in guestTiers and peerChassis. withoutAgent has the other such chassis.
 	agents       map[string]string
 	withoutAgent []api.Unanswered
+
+	// otherAgents has the URL of each further agent that observes. It may still have the packets of a guest that has
+	// been deleted or moved, or whose peering has ended. addOtherAgents fills it.
+	otherAgents map[string]string
 }
 
 func (r *Reader) readPlacement(ctx context.Context, vpc string) (*placement, error) {
@@ -178,13 +183,47 @@ func (r *Reader) addPeerChassis(ctx context.Context, p *placement) error {
 	return r.findAgents(ctx, p, p.peerChassis)
 }
 
-// hiddenChassis stands for the name of a chassis that would tell a tenant where the guests of another tenant run.
-const hiddenChassis = "(of a peer)"
+// addOtherAgents adds the agents of all remaining chassis, because nothing records where guests have run.
+func (r *Reader) addOtherAgents(ctx context.Context, p *placement) error {
+	hostnames, err := r.SB.ReadHostnames(ctx)
+	if err != nil {
+		return fmt.Errorf("listing the chassis: %w", err)
+	}
+	names := slices.DeleteFunc(slices.Collect(maps.Keys(hostnames)), func(chassis string) bool {
+		return p.guestTiers[chassis] != nil || slices.Contains(p.peerChassis, chassis)
+	})
+
+	others := &placement{agents: map[string]string{}}
+	if err := r.findAgents(ctx, others, names); err != nil {
+		return fmt.Errorf("finding the agents: %w", err)
+	}
+	p.otherAgents = others.agents
+	return nil
+}
+
+// isOther reports whether a chassis runs no guest that can send to the VPC, but has an agent.
+func (p *placement) isOther(chassis string) bool { return p.otherAgents[chassis] != "" }
+
+// listAllAgents returns the union of agents and otherAgents.
+func (p *placement) listAllAgents() map[string]string {
+	all := maps.Clone(p.agents)
+	maps.Copy(all, p.otherAgents)
+	return all
+}
+
+// These texts stand for the name of a chassis that could tell a tenant where the guests of another tenant run, or have run.
+const (
+	hiddenChassis       = "(of a peer)"
+	hiddenFormerChassis = "(of a former guest)"
+)
 
 // displayChassis returns the name that the caller may see for a chassis.
 func (r *Reader) displayChassis(p *placement, chassis string) string {
-	if r.HideHosts && slices.Contains(p.peerChassis, chassis) {
+	switch {
+	case r.HideHosts && slices.Contains(p.peerChassis, chassis):
 		return hiddenChassis
+	case r.HideHosts && p.isOther(chassis):
+		return hiddenFormerChassis
 	}
 	return chassis
 }
@@ -234,7 +273,9 @@ func (p *placement) findTiersOn(chassis []api.Unanswered) map[string]bool {
 func (r *Reader) listUnanswered(p *placement, failures, gaps map[string]string) []api.Unanswered {
 	all := slices.Clone(p.withoutAgent)
 	for chassis, reason := range failures {
-		all = append(all, api.Unanswered{Chassis: chassis, Reason: reason})
+		if !p.isOther(chassis) { // one failed host must not raise a warning in every VPC
+			all = append(all, api.Unanswered{Chassis: chassis, Reason: reason})
+		}
 	}
 	if r.HideHosts {
 		for i := range all {

@@ -34,7 +34,7 @@ func listRules(graph *model.Graph, vpc string) []api.RuleHits {
 	for _, name := range slices.Sorted(maps.Keys(acls)) {
 		for _, rule := range listACLRules(name, acls[name]) {
 			if isDefaultDeny := rule.Rule == 0 && rule.Action == model.Deny; isDefaultDeny && len(groups) > 0 {
-				rule.Traffic += " of guests without security groups" // members have the defaults that all groups share
+				rule.Traffic += ", also if security groups deny it" // OVN has one row for both; see indexRules
 			}
 			rules = append(rules, rule)
 		}

@@ -86,9 +86,10 @@ type Drop struct {
 	PacketHeader
 	RemoteAttachment string       `json:"remoteAttachment,omitempty" doc:"The attachment of the VPC that now has the other address: the source for ingress, and the destination for egress."`
 	Action           model.Action `json:"action" doc:"deny or reject."`
-	By               []Decision   `json:"by,omitempty" doc:"The rule or default that denied the packet. If no security group allowed it, the default of each group. Absent for a built-in filter, and for a rule that no longer decides such a packet."`
+	By               []Decision   `json:"by,omitempty" doc:"The rule or default that denied the packet. If no security group allowed it, the default of each group. Absent for a built-in filter, and if the rules have changed so that the cause is unknown."`
 	Reason           string       `json:"reason" doc:"The same as text, such as 'db/rule 20'. Always present."`
 	Row              string       `json:"row" doc:"Name of the OVN ACL row, which explain accepts."`
+	Traceable        bool         `json:"traceable" doc:"True if a trace with afterNAT asks about this very packet. False for a fragment, a broadcast, a multicast, a link-local address, a possible reply in a stateless tier, and most built-in filters."`
 }
 
 // RemoteAddress returns the source for ingress, and the destination for egress.

@@ -28,7 +28,8 @@ func (r *HitReport) KeepUnused() (unknown int) {
 // RuleHits has the counters of one rule or default, summed over all hypervisors.
 //
 // If ACL and SecurityGroup are both empty, it stands for the packets of members of security groups
-// that no rule allows. OVN denies those with one row, also if an ACL's default would deny them.
+// that no rule allows. OVN denies the routed ones with one row, whether the groups or the ACL's default deny them.
+// The default of that ACL therefore counts them too.
 type RuleHits struct {
 	ACL           string          `json:"acl,omitempty" doc:"Name of the ACL."`
 	SecurityGroup string          `json:"securityGroup,omitempty" doc:"Name of the security group. If acl is absent too, the entry counts the packets of all members of groups that no rule allows."`

@@ -84,6 +84,7 @@ const balancedDrop = {
   destinationPort: 8080,
   action: "deny",
   by: [{ acl: "app", direction: "ingress", action: "deny" }],
+  traceable: true,
 };
 
 /** serveDrops answers each new list with the packets that list() returns. The tests in wire use real packets. */

@@ -67,6 +67,7 @@ func (l *liveLab) twinHits() map[string]uint64 {
 	hits := map[string]uint64{
 		"db/rule 10": 1, "db/rule 20": 7 + 2, "db/rule 30": 8, "web/egress default": 1 + 7 + 2 + 8 + 3 + 4,
 		"group backend/rule 1": 2, "group backend/rule 2": 6, "all groups/ingress default": 3 + 4 + 5,
+		"db/ingress default": 3 + 4, // both defaults count a member's routed packets
 	}
 	if l.marksPackets() { // the copies tell the ACL's default from that of the groups
 		hits["db/ingress default"] = 4
@@ -400,7 +401,7 @@ func (l *liveLab) testPeer(t *testing.T) {
 	}, changeTimeout, 200*time.Millisecond)
 
 	l.sendUDP(t, 3, sender, receiver, 2000)
-	require.EventuallyWithT(t, func(c *assert.CollectT) {
+	checkPackets := func(c *assert.CollectT) {
 		drops, stderr, err := l.run("drops", "right", "--port", "2000")
 		require.NoError(c, err, stderr)
 		require.Regexp(c, `^TIME.*\n(\S+ +db-1 +ingress +udp .* deny +db/rule 30\n){3}$`, drops)
@@ -408,7 +409,18 @@ func (l *liveLab) testPeer(t *testing.T) {
 		hits, stderr, err := l.run("hits", "right")
 		require.NoError(c, err, stderr)
 		require.Regexp(c, `\ndb/rule 30 +deny +udp 2000 from anywhere +- +3 `, hits)
-	}, changeTimeout, 200*time.Millisecond)
+	}
+	require.EventuallyWithT(t, checkPackets, changeTimeout, 200*time.Millisecond)
+
+	t.Log("a trace names the chassis that denies the packet")
+	stdout, _, _ := l.run("trace", "10.20.1.11", "db-1", "udp/2000", "--vpc", "right")
+	require.Regexp(t, `tier db +`+l.findDenier(sender, receiver).Name+` +deny `, stdout)
+
+	t.Log("the packets outlive their sender and the peering")
+	require.NoError(t, sender.Unplug(t.Context()))
+	_, err := l.engine.Delete(l.limitWait(t), []model.ID{model.VPCID("left")}, true, api.WaitHV)
+	require.NoError(t, err)
+	require.EventuallyWithT(t, checkPackets, changeTimeout, 200*time.Millisecond)
 }
 
 // testRecreatedVPC checks that the next owner of a name gets nothing of the previous one.

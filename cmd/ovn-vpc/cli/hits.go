@@ -29,8 +29,8 @@ counted for less than a day, for example because a guest has moved.
 ` + liveHelp
 
 // liveHelp is the end of the help of the commands that ask the agents.
-const liveHelp = `The data come from the agents ("ovn-vpc agent") on the hypervisors that run guests
-of the VPC. If an agent does not answer, a warning names its hypervisor. If no
+const liveHelp = `The data come from the agents ("ovn-vpc agent") on the hypervisors. If an agent
+does not answer, and its hypervisor runs guests of the VPC, a warning says so. If no
 agent answers, the command fails. Without --server, the command asks the agents
 itself, and needs the southbound database (--sb) to find them.`
 

@@ -289,6 +289,12 @@ func (c *switchCounters) describe(datapath string, lastArrival time.Time) api.Ag
 	return hits
 }
 
+func (c *switchCounters) hasHits() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.rows, func(row *rowCounters) bool { return row.Packets > 0 })
+}
+
 func (c *switchCounters) listRows() []api.AgentRowHits {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -121,7 +121,7 @@ func (s *Service) recordPacket(packet openflow.PacketIn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	sw := s.byKey[packet.Metadata]
-	if sw == nil {
+	if sw == nil || s.logs[sw.vpc] == nil {
 		return
 	}
 

@@ -38,8 +38,8 @@ import (
 const (
 	// checkInterval is the time between two reads of the host's settings, and between two attempts to listen.
 	checkInterval = 2 * time.Second
-	// lingerTime is how long the results of a tier are kept after the last guest that can send to it has left the chassis.
-	lingerTime = time.Hour
+	// lingerTime is how long the denied packets of a VPC are kept after the last guest that can send to it has left the chassis.
+	lingerTime = 24 * time.Hour
 )
 
 var (
@@ -92,7 +92,7 @@ type Service struct {
 	logs      map[string]*dropLog     // by VPC
 }
 
-// localSwitch is the switch of a tier to which a guest on this chassis can send, or recently could.
+// localSwitch is the switch of a tier to which a guest on this chassis can send, or once could.
 type localSwitch struct {
 	datapath string // UUID of the Datapath_Binding
 	vpc      string
@@ -335,26 +335,28 @@ func (s *Service) updateSwitches(ports []sbdb.Port, keys map[string]int) {
 }
 
 func (s *Service) ensureSwitch(datapath, vpc string) *localSwitch {
-	if sw := s.switches[datapath]; sw != nil {
-		return sw
-	}
 	if s.logs[vpc] == nil {
 		s.logs[vpc] = newDropLog(s.opts.Now())
+	}
+	if sw := s.switches[datapath]; sw != nil {
+		return sw
 	}
 	s.switches[datapath] = &localSwitch{datapath: datapath, vpc: vpc, counters: &switchCounters{}}
 	return s.switches[datapath]
 }
 
-// forgetOldSwitches removes the switches that were deleted or have left, and the logs of VPCs without any.
+// forgetOldSwitches removes the switches that were deleted or have left, and the logs of VPCs without any others.
+// A switch that has left keeps its hits, because a rule would otherwise look as if it had never been used.
 func (s *Service) forgetOldSwitches(keys map[string]int) {
 	isObserved := map[string]bool{}
 	for datapath, sw := range s.switches {
 		_, exists := keys[datapath]
 		hasLeft := len(sw.attachments) == 0 && s.opts.Now().Sub(sw.lastSeen) > lingerTime
-		if !exists || hasLeft {
-			delete(s.switches, datapath)
-		} else {
+		switch {
+		case exists && !hasLeft:
 			isObserved[sw.vpc] = true
+		case !exists || !sw.counters.hasHits():
+			delete(s.switches, datapath)
 		}
 	}
 

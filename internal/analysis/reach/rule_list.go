@@ -2,6 +2,7 @@ package reach
 
 import (
 	"net/netip"
+	"slices"
 
 	"go4.org/netipx"
 
@@ -33,6 +34,28 @@ func NewACLMatcher(view model.View, id model.ID) (ACLMatcher, error) {
 			return origin{id: id}.describe(d, rule.action)
 		}
 		return rule.origins[0].describe(d, rule.action)
+	}, nil
+}
+
+// GroupMatcher reports whether a rule of a member's security groups allows a packet.
+type GroupMatcher func(d model.Direction, remote netip.Addr, packet traffic.Packet) bool
+
+// NewGroupMatcher is NewACLMatcher for the security groups of an attachment, which must have some.
+func NewGroupMatcher(view model.View, member *model.Resource) (GroupMatcher, error) {
+	b := &policyBuilder{
+		policy:        &Policy{vpc: member.Scope()},
+		view:          view,
+		groupPrefixes: map[model.ID][]netip.Prefix{},
+		groupRules:    map[string][]compiledRule{},
+	}
+	b.indexGroups()
+	groups, err := b.compileGroups(member.ID(), slices.Sorted(slices.Values(member.Spec.(*model.AttachmentSpec).SecurityGroups)))
+	if err != nil {
+		return nil, err
+	}
+
+	return func(d model.Direction, remote netip.Addr, packet traffic.Packet) bool {
+		return groups.matchPacket(d, remote, packet) != DefaultRule
 	}, nil
 }
 

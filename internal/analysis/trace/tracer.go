@@ -266,6 +266,7 @@ func (t *tracer) traceHosts(ctx context.Context, from, to host, headers []traffi
 			paths = omitBlockedForgeries(paths)
 		}
 		for _, w := range append(announced, paths...) {
+			w.locateDenial()
 			w.Pairs = pairs
 			w.Protocols.Set = h.Set()
 			if w.Reply != nil {

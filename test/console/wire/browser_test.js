@@ -177,6 +177,25 @@ scenario("an attachment shows its plug error", "vpcs/shop/topology?select=Attach
   await see(details(page), "Agent problem: the agent reports an error");
 });
 
+scenario("a drop has no link if a trace would send another packet", "vpcs/shop/drops", async (page) => {
+  const check = async (text, send) => {
+    await repeatUntil(row(page, text), send);
+    await see(row(page, text), "no trace");
+    assert.equal(await link(row(page, text), "Trace").count(), 0);
+  };
+  await check("fragment", () => inGuest("web-1", "ping", "-c1", "-W0.2", "-s2000", "10.10.2.11"));
+
+  // The security group of bastion admits only SSH.
+  apply([shop("Attachment", "neighbor", { tier: "admin", addresses: ["10.10.9.3"] })], "--wait=hv");
+  await check("10.10.9.7", () => inGuest("neighbor", "ping", "-c1", "-W0.2", "-b", "10.10.9.7"));
+  await check("224.0.0.251", () => sendUDP("neighbor", "224.0.0.251", 5353));
+
+  // The stateless tier drops the reset with which web-1 answers.
+  apply([shop("ACL", "stateless", { stateless: true, defaults: { ingress: "deny", egress: "allow" } })]);
+  cli("patch", "tier", "shop/db", "--set", "acl=stateless", "--wait=hv");
+  await check(/10\.10\.1\.11:80(?!\d)/, () => connect("db-1", "10.10.1.11:80"));
+});
+
 await test("console with packets", async (t) => {
   try {
     for (const { name, use, path } of scenarios)

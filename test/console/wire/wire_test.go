@@ -67,7 +67,9 @@ func TestConsoleWithPackets(t *testing.T) {
 		_, err = guest.Listen("tcp", 8080)
 		require.NoError(t, err)
 	}
-	// A scenario creates the attachment of this guest.
+	// Scenarios create the attachments of these guests.
+	_, err = hv1.Plug(ctx, newGuestSpec("neighbor", "0a:58:0a:0a:09:03", "10.10.9.3/29"))
+	require.NoError(t, err)
 	_, err = hv2.Plug(ctx, newGuestSpec("late", "0a:58:0a:0a:01:14", "10.10.1.20/27"))
 	require.NoError(t, err)
 	_, err = l.PlugExternal(ctx, 0, lab.GuestSpec{

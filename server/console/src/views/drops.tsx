@@ -205,7 +205,10 @@ function DropRow({ inventory, drop }: { inventory: Inventory; drop: Drop }) {
         {formatSocket(drop.destination, drop.destinationPort)}
         {drop.direction === "egress" && remote}
       </td>
-      <td>{formatPacket(drop).replace("/", " ")}</td>
+      <td>
+        {formatPacket(drop).replace("/", " ")}
+        {drop.fragment && <div className="muted">fragment</div>}
+      </td>
       <td>
         <Action action={drop.action} />
       </td>
@@ -216,7 +219,13 @@ function DropRow({ inventory, drop }: { inventory: Inventory; drop: Drop }) {
         <ChassisLink name={drop.chassis} />
       </td>
       <td>
-        <a href={vpcHref(vpc, "trace", buildTraceQuery(drop))}>Trace</a>
+        {drop.traceable ? (
+          <a href={vpcHref(vpc, "trace", buildTraceQuery(drop))}>Trace</a>
+        ) : (
+          <span className="muted" title="A trace follows only the first packet of a connection between two hosts.">
+            no trace
+          </span>
+        )}
       </td>
     </tr>
   );

@@ -222,7 +222,7 @@ func (c Change) sparesRoutedTraffic(e edit, tiers []string) bool {
 	case model.KindSecurityGroup: // the first group turns on source validation
 		return e.changesOnly("rules", "defaults") && model.HasSecurityGroups(c.Before, c.VPC)
 	case model.KindLoadBalancer:
-		return e.isUpdate() && e.changesOnly("backends") && c.keepsBackends(tiers)
+		return e.isUpdate() && e.changesOnly("backends", "backendGroup") && c.keepsBackends(tiers)
 	case model.KindTier:
 		return e.isListedIn(tierFields) && c.sparesRoutesOfTiers(e, tiers)
 	case model.KindAttachment:

@@ -297,3 +297,27 @@ func TestDrainOfAMemberLastsUntilItLeaves(t *testing.T) {
 	require.Empty(t, getBalancer().State.DrainedBackends)
 	f.requireConsistent()
 }
+
+func TestMemberOfABackendGroupCanMove(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, shop+poolNetwork+poolBalancer+member("a", "front", "pool")+
+		tier("private", "10.0.5.0/24")+tierRoute("private", "private", "blackhole: true"))
+	requireProbedIn := func(tier string) {
+		t.Helper()
+		require.Equal(t, []string{"a"}, f.listProbedBackends())
+		require.Len(t, f.getProbeSources(), 1)
+		require.Equal(t, tier, f.getProbeSources()[0].Tier)
+		f.requireConsistent()
+	}
+	f.requireRejected(member("a", "private", "pool"), "would be a blackhole")
+
+	revisions := f.historyLines()
+	f.apply(member("a", "back", "pool"))
+	requireProbedIn("back")
+	require.Equal(t, revisions, f.historyLines())
+
+	f.apply(tier("new", "10.0.6.0/24", "acl: default-allow") + member("a", "new", "pool"))
+	requireProbedIn("new")
+	require.NoError(t, f.tryRollback(api.RollbackOptions{}))
+	requireProbedIn("back")
+}

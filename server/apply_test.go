@@ -141,7 +141,8 @@ func TestPruneInCoversTheVPCsThatTheCallerMayView(t *testing.T) {
 	for _, query := range []string{"pruneIn=", "pruneIn=red,", "pruneIn=%5B", "pruneIn=red&prune=false"} {
 		f.requestAs("tenant", "POST", "/v1/apply?manager=ci&"+query, none).requireProblem(400, "malformed")
 	}
-	f.requestAs("tenant", "POST", "/v1/apply?manager=ci&pruneIn=red", "").requireProblem(422, "invalid")
+	f.request("POST", "/v1/apply?manager=ci&pruneIn=red", "# generated\n",
+		"Authorization", "Bearer "+f.tokens["tenant"], "Content-Type", "application/yaml").requireProblem(422, "invalid")
 	f.requestAs("viewer", "POST", "/v1/apply?manager=ci&pruneIn=red", none).requireProblem(403, "forbidden")
 
 	planned := f.requestAs("viewer", "POST", "/v1/plan?manager=ci&pruneIn=*", none).requireStatus(200)

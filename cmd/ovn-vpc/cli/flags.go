@@ -53,7 +53,8 @@ func (a *app) addGlobalFlags(cmd *cobra.Command) {
 	flags.StringVar(&f.sb, "sb", "",
 		"Southbound database, for chassis, port bindings and backend health (default $OVN_SB_DB, or the socket beside the default --nb)")
 	flags.StringVar(&f.owner, "owner", "default", "Name of this installation; rows of other owners are never changed")
-	flags.StringVar(&f.manager, "manager", model.CLIManager, "Name recorded with changes; --prune deletes only what the same manager has listed")
+	flags.StringVar(&f.manager, "manager", model.CLIManager,
+		"Name recorded with changes; --prune deletes only what the same manager has listed")
 	flags.DurationVar(&f.timeout, "timeout", defaultTimeout, "Time limit for the command; without this flag, for each step of a long command")
 	flags.CountVarP(&f.verbose, "verbose", "v", "Log retries to standard error; repeat for debug output")
 

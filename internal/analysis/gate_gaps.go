@@ -299,6 +299,7 @@ func isStateless(v model.View, tier *model.Resource) bool {
 }
 
 // keepsBackends reports whether each load balancer with a backend in one of the tiers keeps all of its backends, and gains none.
+// The edit of an attachment can change them too, for example if the guest joins a backend group.
 func (c Change) keepsBackends(tiers []string) bool {
 	isInTiers := func(b model.Backend) bool { return slices.Contains(tiers, b.Attachment.Tier) }
 	hasSameAddress := func(a, b model.Backend) bool { return a.Address == b.Address }

@@ -130,6 +130,7 @@ func TestCheckGapsAcceptsOnlyListedEdits(t *testing.T) {
 
 		"new load balancer":         {change: balance, refusedWith: all},
 		"backends of other tiers":   {prepare: balance, change: []string{"[app-1]", "[app-1, vpn-1]"}},
+		"empty backend group":       {prepare: balance, change: []string{"[app-1]", "[app-1], backendGroup: first", "#SecurityGroup v/first", "SecurityGroup v/first"}},
 		"new backend in the tier":   {prepare: balance, change: []string{"[app-1]", "[app-1, log-1]"}, refusedWith: routed},
 		"fellow backend is enabled": {prepare: append(balanceBoth, setApp1("enabled: false")...), change: []string{"11], enabled: false", "11]"}, refusedWith: routed},
 	} {
@@ -145,6 +146,28 @@ func TestCheckGapsAcceptsOnlyListedEdits(t *testing.T) {
 				require.Equal(t, strings.Contains(c.refusedWith, gap), problems != "", problems)
 			})
 		}
+	}
+}
+
+// No load balancer is among the changed resources when a guest joins or leaves a backend group.
+func TestCheckGapsFollowsBackendGroups(t *testing.T) {
+	for _, c := range []struct {
+		gap, backends, guest string
+		isRefused            bool
+	}{
+		{"next hop", "[app-1]", "log-1", true},
+		{"next hop", "[]", "app-1", false},
+		{"stateless", "[log-1]", "app-1", true},
+		{"stateless", "[vpn-1]", "app-1", false},
+	} {
+		pool := slices.Concat(gapSetups[c.gap], enable("LoadBalancer"), []string{"[app-1]", c.backends + ", backendGroup: first"})
+		specs := strings.NewReplacer(pool...).Replace(gapSpecs)
+		without := loadGapSpecs(t, specs)
+		with := loadGapSpecs(t, strings.Replace(specs, c.guest+": ", c.guest+": securityGroups: [first], ", 1))
+
+		guest := []model.ID{{Kind: model.KindAttachment, VPC: "v", Name: c.guest}}
+		require.Equal(t, c.isRefused, checkGaps(t, without, with, guest) != "", "joins: %+v", c)
+		require.Equal(t, c.isRefused, checkGaps(t, with, without, guest) != "", "leaves: %+v", c)
 	}
 }
 

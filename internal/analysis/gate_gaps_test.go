@@ -1,6 +1,7 @@
 package analysis_test
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -123,6 +124,8 @@ func TestCheckGapsAcceptsOnlyListedEdits(t *testing.T) {
 		"guest is disabled":   {change: setLog1("enabled: false"), refusedWith: all},
 		"guest is deleted":    {change: []string{"Attachment v/log-2", "#Attachment v/log-2"}, refusedWith: all},
 		"guest is renumbered": {change: []string{"10.0.1.11", "10.0.1.21"}, refusedWith: all},
+		"guest moves out":     {change: []string{"log, addresses: [10.0.1.12]", "app, addresses: [10.0.2.12]"}, refusedWith: all},
+		"guest moves in":      {change: []string{"app, addresses: [10.0.2.11]", "log, addresses: [10.0.1.21]"}, refusedWith: all},
 		"other guest goes":    {change: []string{"Attachment v/app-1", "#Attachment v/app-1"}},
 		"new guest takes an allowed address": {
 			prepare: setLog1("allowedAddresses: [10.0.1.13/32]"), change: enable("Attachment v/log-3"), refusedWith: all,
@@ -168,6 +171,28 @@ func TestCheckGapsFollowsBackendGroups(t *testing.T) {
 		guest := []model.ID{{Kind: model.KindAttachment, VPC: "v", Name: c.guest}}
 		require.Equal(t, c.isRefused, checkGaps(t, without, with, guest) != "", "joins: %+v", c)
 		require.Equal(t, c.isRefused, checkGaps(t, with, without, guest) != "", "leaves: %+v", c)
+	}
+}
+
+// The gaps leave these edits to the recorded connections.
+func TestPredictDenialsFollowsTheEditOfAGuest(t *testing.T) {
+	pool := append(enable("SecurityGroup"), "#LoadBalancer", "LoadBalancer", "[app-1]", "[app-1], backendGroup: first")
+	specs := strings.NewReplacer(pool...).Replace(gapSpecs)
+	before := loadGapSpecs(t, specs)
+	recorded := &api.ConnectionList{Items: []api.Connection{{
+		Client:  api.ConnectionEndpoint{Address: netip.MustParseAddr("198.51.100.7")},
+		Server:  api.ConnectionEndpoint{Address: netip.MustParseAddr("10.0.2.11"), Attachment: "app-1", Tier: "app"},
+		Service: api.Service{Protocol: model.ProtoUDP, Port: 514},
+	}}}
+
+	for reason, change := range map[string][]string{
+		"group first/ingress default on the path through log-1": {"v/log-1: ", "v/log-1: securityGroups: [first], "},
+		"default-deny/ingress default":                          append(enable("Tier v/new"), "app, addresses: [10.0.2.11]", "new, addresses: [10.0.4.11]"),
+	} {
+		after := loadGapSpecs(t, strings.NewReplacer(change...).Replace(specs))
+		predicted := analysis.PredictDenials(t.Context(), analysis.Change{VPC: "v", Before: before, After: after}, recorded)
+		require.Len(t, predicted.Denied, 1, reason)
+		require.Contains(t, predicted.Denied[0].Reason, reason)
 	}
 }
 

@@ -27,6 +27,7 @@ type AttachmentSpec struct {
 	Bandwidth        Bandwidth        `json:"bandwidth,omitzero" absent:"no limit" kept:"unlessOwned" doc:"Limits on the rate of all traffic of the interface. Default: unlimited."`
 	Hostname         string           `json:"hostname,omitempty" doc:"Host name sent to the guest by DHCP. Default: none."`
 	Enabled          *bool            `json:"enabled,omitzero" output:"always" default:"true" absent:"that the interface passes traffic" doc:"If false, the interface passes no traffic. Default: true."`
+	Suspended        bool             `json:"suspended,omitempty" absent:"that the attachment is not suspended" kept:"always" doc:"If true, the interface passes no traffic, even if it is enabled. Only an operator may change the field, or delete a suspended attachment. Default: false."`
 	Plug             *PlugSpec        `json:"plug,omitempty" kept:"unlessOwned" doc:"Makes the agent on the chassis create the interface. Default: another tool, such as libvirt, creates it."`
 }
 
@@ -62,15 +63,15 @@ func (s *AttachmentSpec) setDefaults() {
 // HasPortSecurity returns the value of PortSecurity, which is true by default.
 func (s *AttachmentSpec) HasPortSecurity() bool { return s.PortSecurity == nil || *s.PortSecurity }
 
-// IsEnabled returns the value of Enabled, which is true by default.
-func (s *AttachmentSpec) IsEnabled() bool { return s.Enabled == nil || *s.Enabled }
+// IsEnabled reports whether the interface passes traffic: Enabled is true, which is the default, and Suspended is false.
+func (s *AttachmentSpec) IsEnabled() bool { return !s.Suspended && (s.Enabled == nil || *s.Enabled) }
 
 func (s *AttachmentSpec) normalize(r *Resource) {
 	if s.InterfaceID == "" {
 		s.InterfaceID = r.Metadata.VPC + "/" + r.Metadata.Name
 	}
 	s.PortSecurity = new(s.HasPortSecurity())
-	s.Enabled = new(s.IsEnabled())
+	s.Enabled = new(s.Enabled == nil || *s.Enabled)
 	s.Plug = normalizePlug(s.Plug)
 }
 
@@ -239,6 +240,7 @@ func (s *AttachmentSpec) validateRelations(v *Validator, r *Resource) {
 	v.checkChassis(fieldRef{r, "spec.chassis"}, s.Chassis)
 	v.checkChassis(fieldRef{r, "spec.migratingTo"}, s.MigratingTo)
 	s.validatePluggedInterfaceID(v, r)
+	s.warnAboutKeptSuspension(v, r)
 
 	if !isValid(r, "spec.tier") {
 		return
@@ -345,6 +347,8 @@ func (s *AttachmentSpec) downReason(port OVNState) string {
 	switch {
 	case port.Missing:
 		return "logical switch port is missing: run ovn-vpc drift --repair"
+	case s.Suspended:
+		return "an operator has suspended the attachment (spec.suspended is true)"
 	case !s.IsEnabled():
 		return "attachment is disabled (spec.enabled is false)"
 	case port.Reason != "":

@@ -192,6 +192,8 @@ func (t Transition) listRemoval() (found []Disruption) {
 	switch successor := t.findSuccessor(t.Old); {
 	case successor == nil:
 		found = append(found, t.warn("", noFix, "the deletion disconnects the running guest"))
+	case IsSuspended(successor):
+		found = append(found, t.warn(SuspendedField, noFix, "the running guest is disconnected until an operator lifts the suspension"))
 	case !successor.Spec.(*AttachmentSpec).IsEnabled():
 		found = append(found, t.warn("spec.enabled", noFix, "the running guest is disconnected until the attachment is enabled again"))
 	case LeavesAddresses(t.Old, t.New):

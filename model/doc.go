@@ -79,7 +79,7 @@
 //
 //	ACL              acl.go
 //	AddressGroup     address_group.go
-//	Attachment       attachment.go, attachment_address.go, allowed_address.go, bandwidth.go, plug.go
+//	Attachment       attachment.go, attachment_address.go, allowed_address.go, bandwidth.go, plug.go, suspension.go
 //	Expectation      expectation.go
 //	ExternalNetwork  external_network.go, segment.go, bridge_mapping.go, drain.go, automatic_drain.go
 //	FloatingIP       floating_ip.go

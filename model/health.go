@@ -14,7 +14,7 @@ const (
 	AttachmentDegraded     AttachmentState = "degraded"     // a fault of the chassis loses some of the guest's traffic
 	AttachmentDown         AttachmentState = "down"         // the port is unbound or missing, or its chassis forwards nothing
 	AttachmentUnresponsive AttachmentState = "unresponsive" // the chassis does not apply changes
-	AttachmentDisabled     AttachmentState = "disabled"     // spec.enabled is false
+	AttachmentDisabled     AttachmentState = "disabled"     // spec.enabled is false, or spec.suspended is true
 	AttachmentUnknown      AttachmentState = "unknown"      // ovn-northd has not processed the port yet, or its chassis is unverified
 )
 

@@ -13,7 +13,7 @@ import (
 //
 //	Chassis string `json:"chassis,omitempty" kept:"unlessOwned"`
 //
-// An apply resets all other fields. A field that decides which packets pass must not have the tag, because
+// An apply resets all other fields. A field that can let packets pass must not have the tag, because
 // an apply has to close what a patch has opened.
 //
 // Two more tags refine the rule. With keptWhile:"chassis", the value is kept only while that other field
@@ -22,7 +22,7 @@ type Keeping string
 
 // The values of the tag kept.
 const (
-	// KeptAlways is for a field that only a patch or a replacement can reset.
+	// KeptAlways is for a field that an apply keeps even if the files of the same manager had set it.
 	KeptAlways Keeping = "always"
 	// KeptUnlessOwned is for a field that an apply resets if the files of the same manager had set it. See Ownership.
 	KeptUnlessOwned Keeping = "unlessOwned"

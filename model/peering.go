@@ -263,6 +263,7 @@ type PeeringStatus struct {
 	State     PeeringState   `json:"state" doc:"pending until both VPCs have a Peering, then active."`
 	CIDRs     []netip.Prefix `json:"cidrs" doc:"The prefixes that this VPC offers."`
 	PeerCIDRs []netip.Prefix `json:"peerCIDRs,omitempty" doc:"The prefixes that the peer offers, if the peering is active."`
+	Reason    string         `json:"reason,omitempty" doc:"Why the peering is pending, and how to make it active."`
 	MTU       int            `json:"mtu,omitempty" doc:"Largest IP packet that passes, in bytes, if the peering is active: the smaller of the MTUs of the two VPCs."`
 
 	PeerDeleted bool `json:"peerDeleted,omitempty" doc:"True if the peer VPC was deleted. The peering stays pending even if another VPC gets that name, until the Peering is created again or one apply has the Peerings of both VPCs."`
@@ -274,6 +275,9 @@ func (s *PeeringSpec) status(r *Resource, v View, _ OVNState) any {
 		status.State = PeeringActive
 		status.PeerCIDRs = link.Remote.Prefixes
 		status.MTU = link.MTU()
+	} else {
+		problem, fix := ExplainPending(r)
+		status.Reason = problem + ": " + fix
 	}
 	return status
 }

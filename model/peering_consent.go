@@ -1,6 +1,7 @@
 package model
 
 import (
+	"fmt"
 	"maps"
 	"time"
 )
@@ -12,13 +13,25 @@ import (
 // Only new consent removes the mark: a new Peering, or one apply that has the Peerings of both VPCs. So that
 // nothing else does, the mark is unlike other state: Equal compares it, and revisions and exports include it.
 
-// deletedPeerAnnotation carries the mark in an exported document. Its value is the peer. It is never stored.
-const deletedPeerAnnotation = "ovn-vpc/deleted-peer"
+// DeletedPeerAnnotation carries the mark in an exported document. Its value is the peer. It is never stored.
+const DeletedPeerAnnotation = "ovn-vpc/deleted-peer"
 
 // HasDeletedPeer reports whether r is a Peering whose peer VPC was deleted. r may be nil.
 func HasDeletedPeer(r *Resource) bool {
 	// The deletion has no precondition on the Peering, so its mark can hit a new Peering with another peer.
 	return r != nil && r.State.DeletedPeer != "" && r.State.DeletedPeer == PeerOf(r)
+}
+
+// ExplainPending says why a Peering is pending, and how to make it active. It does not look at the
+// peer: a stranger who has taken the name of a deleted VPC must not learn which VPCs had peered with that one.
+func ExplainPending(peering *Resource) (problem, fix string) {
+	peer := PeerOf(peering)
+	if HasDeletedPeer(peering) {
+		return fmt.Sprintf("VPC %s was deleted, and a later VPC of that name needs new consent", peer),
+			"apply both Peerings together, or delete this Peering and create it again"
+	}
+	return fmt.Sprintf("VPC %s has no Peering that agrees to this VPC", peer),
+		"create that Peering; if it has agreed to an earlier VPC of this name, apply both Peerings together"
 }
 
 // WithDeletedPeer returns a copy of a Peering for which HasDeletedPeer returns isDeleted.
@@ -38,19 +51,19 @@ func ExportDeletedPeer(r *Resource) *Resource {
 	exported := *r
 	exported.Metadata.Annotations = map[string]string{}
 	maps.Copy(exported.Metadata.Annotations, r.Metadata.Annotations)
-	exported.Metadata.Annotations[deletedPeerAnnotation] = PeerOf(r)
+	exported.Metadata.Annotations[DeletedPeerAnnotation] = PeerOf(r)
 	return &exported
 }
 
 // ImportDeletedPeer returns a Peering without the annotation of ExportDeletedPeer, and whether it had one.
 func ImportDeletedPeer(peering *Resource) (*Resource, bool) {
-	if _, isAnnotated := peering.Metadata.Annotations[deletedPeerAnnotation]; !isAnnotated {
+	if _, isAnnotated := peering.Metadata.Annotations[DeletedPeerAnnotation]; !isAnnotated {
 		return peering, false
 	}
 
 	imported := *peering
 	imported.Metadata.Annotations = maps.Clone(peering.Metadata.Annotations)
-	delete(imported.Metadata.Annotations, deletedPeerAnnotation)
+	delete(imported.Metadata.Annotations, DeletedPeerAnnotation)
 	if len(imported.Metadata.Annotations) == 0 {
 		imported.Metadata.Annotations = nil
 	}

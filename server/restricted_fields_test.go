@@ -292,6 +292,35 @@ func TestEditorCannotLiftALimitByRecreatingTheAttachment(t *testing.T) {
 	}
 }
 
+func TestEditorCannotEndASuspension(t *testing.T) {
+	f := newTenancy(t)
+	other := strings.Replace(vmDocument(""), `"vm"`, `"other"`, 1)
+	f.requireForbidden("tenant", vmPath, vmDocument(`, "suspended": true`), "spec.suspended", auth.Operator)
+	f.requestAs("tenant", "POST", "/v1/apply", vmDocument("")).requireStatus(200)
+	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"suspended": true, "interfaceID": "red/other"}}`).requireStatus(200)
+
+	f.requestAs("tenant", "POST", "/v1/apply", other).requireStatus(422)
+	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"interfaceID": "vm-1"}}`).requireStatus(200)
+	f.requireKept("tenant", vmPath, vmDocument(`, "interfaceID": "vm-1", "enabled": true`), "spec.suspended", auth.Operator)
+	f.requireForbidden("tenant", vmPath, vmDocument(`, "interfaceID": "vm-1", "suspended": false`), "spec.suspended", auth.Operator)
+	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"suspended": null}}`).requireStatus(422)
+
+	for _, request := range [][3]string{
+		{"PATCH", vmPath, `{"spec": {"suspended": false}}`},
+		{"DELETE", vmPath},
+		{"DELETE", redPath + "/tiers/a?cascade=true"},
+		{"DELETE", redPath + "?cascade=true"},
+		{"POST", "/v1/apply?prune=true", other},
+		{"POST", redPath + "/rollback?cascade=true"},
+	} {
+		f.requestAs("tenant", request[0], request[1], request[2]).requireRoleError("spec.suspended", auth.Operator)
+	}
+
+	export := f.requestAs("tenant", "GET", "/v1/export?vpc=red", "").requireStatus(200).text
+	f.requestAs("tenant", "POST", "/v1/apply", export).requireStatus(200)
+	f.requestAs("operator", "DELETE", vmPath, "").requireStatus(200)
+}
+
 func TestUnconfirmedChangesKeepRestrictions(t *testing.T) {
 	f := newTenancy(t)
 	large := vpcDocument("red", `, "offering": "large"`)

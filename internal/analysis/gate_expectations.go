@@ -125,7 +125,7 @@ func (c Change) receivesNewPrefixes() bool {
 // A VPC must not be able to stop a change of only Shared resources by being hard to analyze. If its expectations
 // cannot be verified within the limits on work and time, the result is one warning without a code.
 //
-// It must always be possible to release a NIC or to end a peering, so those deletions cause only warnings.
+// It must always be possible to release a NIC, to end a peering or to suspend a guest, so those changes cause only warnings.
 func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 	onlyReleases := c.onlyReleases()
 	if onlyReleases { // a warning is not worth a conflict
@@ -137,6 +137,9 @@ func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 	}
 
 	found, err := c.findNewFailures(ctx)
+	if len(found) > 0 && err == nil && !onlyReleases {
+		c.excuseSuspensions(ctx, found)
+	}
 	if err != nil && c.IsShared() {
 		return diag.Diagnostics{c.warnAboutUnchecked(err)}
 	}
@@ -148,16 +151,22 @@ func CheckExpectations(ctx context.Context, c Change) diag.Diagnostics {
 
 	if onlyReleases {
 		for i := range found {
-			found[i].Severity = diag.LevelWarning
-			found[i].Code = ""
-			found[i].Fix = ""
+			found[i] = excuseFailure(found[i])
 		}
 	}
 	return found
 }
 
+// excuseFailure turns the error about an expectation into a warning that needs no override.
+func excuseFailure(d diag.Diagnostic) diag.Diagnostic {
+	d.Severity = diag.LevelWarning
+	d.Code = ""
+	d.Fix = ""
+	return d
+}
+
 // CheckExpectationsForErrors is CheckExpectations for a caller that ignores warnings. It does not analyze a change that
-// only releases NICs or ends peerings.
+// only releases NICs, ends peerings or suspends guests.
 func CheckExpectationsForErrors(ctx context.Context, c Change) diag.Diagnostics {
 	if c.onlyReleases() {
 		return nil

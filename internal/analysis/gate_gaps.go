@@ -56,7 +56,7 @@ var tierFields = fieldsByKind{
 	model.KindTier:      {"cidrs", "gatewayAddresses", "acl", "dhcp"},
 	model.KindVirtualIP: {"tier", "addresses", "attachments"},
 	model.KindAttachment: {"tier", "addresses", "ipFamilies", "mac", "interfaceID", "chassis", "migratingTo", "portSecurity",
-		"allowedAddresses", "securityGroups", "bandwidth", "enabled", "plug"},
+		"allowedAddresses", "securityGroups", "bandwidth", "enabled", "suspended", "plug"},
 }
 
 // gap is traffic that the recorded connections cannot vouch for.

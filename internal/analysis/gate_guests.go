@@ -110,7 +110,7 @@ func (c Change) classifyNewAddresses() (further []*model.Resource, unused []neti
 		subnets := listTierPrefixes(c.Before, r)
 
 		// Anything else that the guest can do, such as sending from allowedAddresses, remains a difference.
-		common := &model.AttachmentSpec{Tier: spec.Tier, SecurityGroups: spec.SecurityGroups, Enabled: spec.Enabled}
+		common := &model.AttachmentSpec{Tier: spec.Tier, SecurityGroups: spec.SecurityGroups, Enabled: new(spec.IsEnabled())}
 		for _, a := range spec.Addresses {
 			switch {
 			case previous.Contains(a): // the address was in use, so it is not new

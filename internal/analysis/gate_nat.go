@@ -158,7 +158,7 @@ func dependsOnMembersAndNAT(expectation *model.Resource) bool {
 }
 
 // onlyReleases reports whether the change only deletes attachments, peerings and the weak
-// references to them.
+// references to them, or suspends attachments.
 func (c Change) onlyReleases() bool {
 	for _, id := range c.Changed {
 		if !c.isPartOfRelease(id) {
@@ -177,8 +177,11 @@ func (c Change) isPartOfRelease(id model.ID) bool {
 	if before == nil {
 		return false
 	}
+	if model.OnlySuspends(before, after) {
+		return true
+	}
 
-	// An update is part of a release if it only removes references to deleted resources, as when a floating IP loses its target.
+	// Another update is part of a release if it only removes references to deleted resources, as when a floating IP loses its target.
 	detached := before
 	for _, ref := range before.Refs() {
 		if ref.Weak && c.After.Get(ref.To) == nil {

@@ -97,7 +97,7 @@ func isNextHop(v model.View, route *model.Resource, attachment model.ID) bool {
 // It spares the usual writes of an orchestrator the analysis.
 func (c Change) mayExpose(id model.ID) bool {
 	r := c.After.Get(id)
-	if r == nil || !c.changesSpec(id) {
+	if r == nil || !c.changesSpec(id) || model.OnlySuspends(c.Before.Get(id), r) {
 		return false
 	}
 

@@ -106,7 +106,9 @@ func (e *Engine) authorizeEndOfWait(ctx context.Context, u *api.Unconfirmed) err
 	// Plan the rollback only to learn whether it is forbidden. Its other problems must not prevent a confirmation.
 	_, err := e.PlanRollback(ctx, u.VPC, api.RollbackOptions{})
 	if invalid, ok := errors.AsType[*api.InvalidError](err); ok {
-		return api.Invalid(invalid.Diagnostics.FilterByCode(diag.CodeForbidden))
+		// A suspension that forbids the rollback was set later, so it is not part of the change.
+		forbidden := invalid.Diagnostics.FilterByCode(diag.CodeForbidden)
+		return api.Invalid(slices.DeleteFunc(forbidden, func(d diag.Diagnostic) bool { return d.Field == model.SuspendedField }))
 	}
 	if hasErrorType[*api.CorruptError](err) {
 		return nil

@@ -90,6 +90,38 @@ func TestRestoredExportIsNoNewConsent(t *testing.T) {
 	require.Empty(t, f.listLinkPorts())
 }
 
+func TestRestoreNamesTheRemedyForItsPeering(t *testing.T) {
+	t.Parallel()
+	const remedy = "apply both Peerings together"
+	f := newFixture(t, shop+opsVPC+link("shop", "ops")+attachment("ops/db", "t", "addresses: [10.1.1.5]")+
+		expectation("peer", "app", "10.1.1.5", "tcp/80", "allow"))
+	exported, err := f.Export(f.ctx, "shop")
+	require.NoError(t, err)
+	var text string
+	for _, r := range exported {
+		data, err := model.MarshalDocument(r)
+		require.NoError(t, err)
+		text += "---\n" + string(data) + "\n"
+	}
+	f.delete("VPC shop")
+
+	// Only a caller who may view ops learns about its Peering.
+	const advice = "get peering ops/shop -o yaml"
+	require.Contains(t, f.requireRejected(text, "will not hold").Diagnostics.String(), advice)
+	found := f.asTenant("shop").requireRejected(text, "will not hold").Diagnostics
+	require.Contains(t, found.Errors().String(), remedy)
+	require.NotContains(t, found.String(), advice)
+	require.NotContains(t, f.asTenant("shop").apply(shop+peering("shop", "ops")).Diagnostics.String(), "stays pending")
+
+	require.Contains(t, f.asTenant("ops").plan(peering("ops", "shop")).Diagnostics.String(), remedy)
+	for _, side := range []string{"Peering ops/shop", "Peering shop/ops"} {
+		require.Contains(t, f.get(id(side)).Status.(*model.PeeringStatus).Reason, remedy)
+	}
+
+	require.NotContains(t, f.apply(text+peering("ops", "shop")).Diagnostics.String(), remedy)
+	require.Len(t, f.listLinkPorts(), 2)
+}
+
 func TestPendingPeeringCannotPreventDeletionOfPeer(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+opsVPC+peering("shop", "ops"))

@@ -79,7 +79,7 @@ func (s *Snapshot) Backend(service *model.Service, backend model.Backend) Backen
 func (s *Snapshot) diagnoseBackend(service *model.Service, backend model.Backend, results probeResults) (BackendCause, string) {
 	attachment := backend.Attachment
 	if !attachment.IsEnabled() {
-		return BackendDisabled, "the attachment is disabled"
+		return BackendDisabled, "the attachment is " + attachment.DescribeDisabled()
 	}
 	if !s.IsAvailable() {
 		return BackendUnverified, noSouthbound

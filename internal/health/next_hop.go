@@ -40,7 +40,7 @@ func (s *Snapshot) evaluateNextHop(r *model.Resource) NextHopSurvey {
 
 	switch {
 	case isAttachment && !attachment.IsEnabled():
-		hop.Failure = "is disabled"
+		hop.Failure = "is " + attachment.DescribeDisabled()
 	case isAttachment && state.Chassis == "":
 		hop.Failure = "has no running guest"
 	case state.Chassis == "":

@@ -35,11 +35,42 @@ func (p *planner) resolveConsent() {
 
 		peering = model.WithDeletedPeer(peering, isMarked)
 		p.setDesired(m.ID, peering)
-		if isMarked && !model.Equal(c.before, peering) {
-			problem := fmt.Sprintf("the peering stays pending, because it is not consent to a later VPC %s", model.PeerOf(peering))
-			p.report(peering.FieldWarning("spec.peer", problem, "delete the Peering and create it again, or apply both Peerings together"))
+	}
+
+	// The warning about one side depends on the mark of the other, so all marks must be final.
+	for _, m := range p.request.Mutations {
+		if peering := p.changes[m.ID].after; model.PeerOf(peering) != "" {
+			p.warnAboutMissingConsent(m, peering)
 		}
 	}
+}
+
+// warnAboutMissingConsent warns if a written Peering stays pending because one of the two VPCs has been deleted.
+func (p *planner) warnAboutMissingConsent(m Mutation, peering *model.Resource) {
+	sp := p.scopes[peering.Scope()]
+	peer := model.PeerOf(peering)
+	other := model.FindPeering(model.WithoutPreconditions(sp.after), peer, sp.scope)
+	_, wasExportedWithMark := model.ImportDeletedPeer(m.Resource)
+	isRestored := p.changes[m.ID].before == nil && m.Resource.Ownership != nil
+
+	problem, fix := model.ExplainPending(peering)
+	switch {
+	case wasExportedWithMark:
+		fix = fmt.Sprintf("remove the annotation %s, and apply both Peerings together", model.DeletedPeerAnnotation)
+	case model.HasDeletedPeer(peering):
+		// ExplainPending has the cause.
+	case model.HasDeletedPeer(other) && p.request.CanView(peer):
+		problem = fmt.Sprintf("%s has agreed to an earlier VPC %s, which was deleted", other.ID(), sp.scope)
+		fix = fmt.Sprintf(`if this is the same VPC, apply both Peerings together: "ovn-vpc get peering %s/%s -o yaml" prints the other one`,
+			peer, other.Metadata.Name)
+	case isRestored && (other == nil || model.HasDeletedPeer(other)) && !p.request.CanView(peer):
+		// The caller may not learn whether the peer has a Peering, so both cases get the same warning.
+	default:
+		return
+	}
+
+	p.report(peering.FieldWarning("spec.peer", "the peering stays pending, because "+problem, fix))
+	sp.consentFix = fmt.Sprintf("if the expectation needs the pending %s, apply both Peerings together", peering.ID())
 }
 
 // appliesOtherSide reports whether the request is an apply whose input has the peer's answer to a Peering.

@@ -88,6 +88,9 @@ func (sp *scopePlanner) callGate(ctx context.Context, part *api.VPCPlan, changed
 		if d.Severity == diag.LevelError {
 			sp.planner.isRejectedByGate = true
 		}
+		if d.Code == diag.CodeExpectation && sp.consentFix != "" {
+			d.Fix = sp.consentFix + "; otherwise " + d.Fix
+		}
 		sp.report(d)
 	}
 
@@ -328,7 +331,9 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, target rollba
 		}
 
 		reject := func(problem string) { sp.rejectUntilConfirmed(c.after.FieldError("", problem, ""), pending) }
-		if host, ok := c.after.Spec.(model.HostConfigurer); ok && host.ConfiguresHost() && pending != nil {
+		host, ok := c.after.Spec.(model.HostConfigurer)
+		reconfiguresHost := ok && host.ConfiguresHost() && !model.OnlySuspends(c.before, c.after)
+		if reconfiguresHost && pending != nil {
 			reject("a rollback could change the host routes that it configures")
 		}
 
@@ -352,6 +357,7 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, target rollba
 			survivor = survivor.Detach(id)
 		}
 		if survivor == nil {
+			sp.checkSuspensionInRollback(c, pending)
 			continue
 		}
 
@@ -368,4 +374,19 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, target rollba
 		}
 	}
 	return nil
+}
+
+// checkSuspensionInRollback is for a written resource that a rollback would delete. If that resource is
+// suspended, the rollback will fail; see checkSuspension. But a pending change must not prevent a suspension.
+func (sp *scopePlanner) checkSuspensionInRollback(c *change, pending *api.Unconfirmed) {
+	if !model.IsSuspended(c.after) {
+		return
+	}
+
+	const problem = "prevents the rollback, which would delete the attachment"
+	if pending == nil {
+		sp.rejectUntilConfirmed(c.after.FieldError(model.SuspendedField, problem, ""), nil)
+		return
+	}
+	sp.report(c.after.FieldWarning(model.SuspendedField, problem+" ("+pending.String()+")", "confirm the change, or delete the attachment"))
 }

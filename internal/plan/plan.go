@@ -226,6 +226,7 @@ type scopePlanner struct {
 	invalidated []model.Ref       // lists of referrers; concurrent plans that have read one must fail
 	result      api.VPCPlan
 	overridden  []string // the names of the overridden expectations
+	consentFix  string   // set if a Peering waits for new consent; see warnAboutMissingConsent
 
 	group        *commitGroup
 	changedPeers []*scopePlanner // whose changes alter their link to this scope

@@ -30,6 +30,19 @@ func (p *planner) checkProtection(c *change) {
 	}
 }
 
+// checkSuspension rejects a change that would end a suspension as a side effect.
+//
+// An automatic rollback has no authorizer. Suppose that a tenant creates a tier and a guest provisionally, and that an
+// operator suspends the guest. If the rollback deleted both, the tenant could create them again without the suspension.
+func (p *planner) checkSuspension(c *change) {
+	if p.request.Operation == api.OperationExpiry && c.after == nil && model.IsSuspended(c.before) {
+		p.report(c.before.FieldError(model.SuspendedField, "the rollback would delete the suspended attachment",
+			"confirm the change, or ask an operator to delete the attachment").WithCode(diag.CodeInUse))
+		return
+	}
+	p.report(model.CheckSuspension(p.plan.Desired, c.before, c.after)...)
+}
+
 // checkPruneProtection requires approval if a prune deletes something that a rollback cannot restore, and the VPC
 // is protected. A prune deletes the resources that the user's file omits. A truncated file may omit the
 // protection too, so the stored VPC counts as well as the desired one. A cascading rollback needs the same approval.

@@ -408,6 +408,7 @@ func (p *planner) validateDesired(ctx context.Context) error {
 				p.authorizeChange(c, c.before)
 				p.authorizeSharedUse(c)
 				p.checkProtection(c)
+				p.checkSuspension(c)
 			}
 		}
 		sp.checkPruneProtection()

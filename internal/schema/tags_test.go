@@ -54,7 +54,7 @@ func TestImmutableTagsMatchDescriptions(t *testing.T) {
 	})
 }
 
-// An apply must close what a patch has opened. Add a field here only if it has no effect on which packets pass.
+// An apply must close what a patch has opened. Add a field here only if it cannot let a packet pass.
 func TestOnlyPlacementLimitsAndProtectionAreKept(t *testing.T) {
 	var kept []string
 	visitSpecFields(t, func(path string, field, _ Field) {
@@ -72,7 +72,8 @@ func TestOnlyPlacementLimitsAndProtectionAreKept(t *testing.T) {
 		}
 	})
 	assert.ElementsMatch(t, []string{"VPC.offering", "VPC.logConnections", "VPC.deletionProtection", "Gateway.chassis",
-		"Attachment.interfaceID", "Attachment.chassis", "Attachment.migratingTo", "Attachment.bandwidth", "Attachment.plug"}, kept)
+		"Attachment.interfaceID", "Attachment.chassis", "Attachment.migratingTo", "Attachment.bandwidth", "Attachment.plug",
+		"Attachment.suspended"}, kept)
 }
 
 func TestValidationRejectsChangesOfImmutableFields(t *testing.T) {

@@ -45,9 +45,8 @@ func (p Principal) Authorize(before, after *model.Resource) diag.Diagnostics {
 		needs = append(needs, offeringRequirements(p.Offering, before, after)...)
 	case model.KindAttachment:
 		needs = append(needs, nameRequirements(Operator, before, after)...)
-		if after == nil && canLoseLimit(before) {
-			needs = append(needs, requirement{field: "spec.bandwidth", role: Operator, vpc: r.Scope(),
-				action: "deleting an attachment with a bandwidth limit", fix: "ask an operator to remove the limit, or to delete the attachment"})
+		if after == nil {
+			needs = append(needs, deletionRequirements(before)...)
 		}
 		if hasInternalPlug(before) || hasInternalPlug(after) {
 			needs = append(needs, requirement{field: "spec.plug.type", role: Admin, action: "changing an attachment with an internal plug"})
@@ -135,8 +134,8 @@ func (p Principal) checkRequirements(r *model.Resource, needs []requirement) dia
 	return denied
 }
 
-// operatorRequirements covers the fields that reach a hypervisor or a shared namespace, and bandwidth limits.
-// Deleting the resource gives a tenant nothing new, so it needs no operator. For the exception, see canLoseLimit.
+// operatorRequirements covers the fields that reach a hypervisor or a shared namespace, bandwidth limits and suspensions.
+// Deleting the resource gives a tenant nothing new, so it needs no operator. For the exceptions, see deletionRequirements.
 func operatorRequirements(before, after *model.Resource) []requirement {
 	if after == nil {
 		return nil
@@ -163,7 +162,24 @@ func operatorRequirements(before, after *model.Resource) []requirement {
 		restrict("spec.migratingTo", old.MigratingTo != next.MigratingTo)
 		restrict("spec.interfaceID", cmp.Or(old.InterfaceID, defaultID) != cmp.Or(next.InterfaceID, defaultID))
 		restrict("spec.bandwidth", old.Bandwidth != next.Bandwidth)
+		restrict(model.SuspendedField, old.Suspended != next.Suspended)
 		restrict("spec.plug", !reflect.DeepEqual(old.Plug, next.Plug))
+	}
+	return needs
+}
+
+// deletionRequirements covers the fields with which an operator restrains a guest. They end with the attachment.
+func deletionRequirements(attachment *model.Resource) (needs []requirement) {
+	restrict := func(field, subject, remedy string) {
+		needs = append(needs, requirement{field: field, role: Operator, vpc: attachment.Scope(),
+			action: "deleting " + subject, fix: "ask an operator to " + remedy + ", or to delete the attachment"})
+	}
+
+	if canLoseLimit(attachment) {
+		restrict("spec.bandwidth", "an attachment with a bandwidth limit", "remove the limit")
+	}
+	if model.IsSuspended(attachment) {
+		restrict(model.SuspendedField, "a suspended attachment", "lift the suspension")
 	}
 	return needs
 }

@@ -2,6 +2,8 @@ package wire_test
 
 import (
 	"fmt"
+	"net"
+	"net/netip"
 	"regexp"
 	"testing"
 	"time"
@@ -84,6 +86,29 @@ func (w *wireLab) testMigration(t *testing.T) {
 	require.NoError(t, target.Unplug(t.Context()))
 }
 
+// checkSuspension suspends the attachment "late" while its guest has connections inside its tier and through the router.
+func (w *wireLab) checkSuspension(t *testing.T, g *guest, fields string) {
+	var conns []net.Conn
+	for _, server := range []*guest{w.app1, w.web1} {
+		conn, err := g.Dial(t.Context(), "tcp", netip.AddrPortFrom(server.v4, echoPort))
+		require.NoError(t, err)
+		defer conn.Close()
+		requireEcho(t, lab.Answered, conn)
+		conns = append(conns, conn)
+	}
+
+	w.applyAttachment(t, "late", fields+", suspended: true")
+	w.applyAttachment(t, "late", fields+", enabled: true, hostname: late")
+	w.waitStatus(t, "late", true, "hv3", "an operator has suspended the attachment .*")
+	require.Zero(t, w.countPingReplies(t, g), "ping to a suspended attachment")
+	for _, conn := range conns {
+		requireEcho(t, lab.TimedOut, conn)
+	}
+
+	w.applyAttachment(t, "late", fields+", suspended: false")
+	require.NoError(t, w.web1.WaitPing(t.Context(), g.v4))
+}
+
 // testStatusMatchesConnectivity takes an attachment through several states and checks that its
 // status agrees with its connectivity.
 func (w *wireLab) testStatusMatchesConnectivity(t *testing.T) {
@@ -116,6 +141,8 @@ func (w *wireLab) testStatusMatchesConnectivity(t *testing.T) {
 	w.applyAttachment(t, "late", address)
 	require.NoError(t, w.web1.WaitPing(t.Context(), g.v4))
 	w.waitStatus(t, "late", true, "hv3", "")
+
+	w.checkSuspension(t, g, address)
 	require.NoError(t, g.Unplug(t.Context()))
 	w.waitStatus(t, "late", false, "", "no hypervisor has an interface with external_ids:iface-id=shop/late")
 }

@@ -17,9 +17,10 @@ shows when more are needed. Applying the same files again changes nothing.
 The output lists the traffic that the change opened and closed.
 
 A field that the input omits returns to its default, with these exceptions. A VPC
-keeps its offering. deletionProtection and logConnections of a VPC, chassis of a
-gateway, and chassis, migratingTo, interfaceID, bandwidth and plug of an attachment
-keep a value that another command or manager has set.
+keeps its offering, and an attachment stays suspended. deletionProtection and
+logConnections of a VPC, chassis of a gateway, and chassis, migratingTo, interfaceID,
+bandwidth and plug of an attachment keep a value that another command or manager
+has set.
 
 --prune deletes the resources that the files of the same --manager listed before,
 and that are not in the input. It keeps those that the files of another manager

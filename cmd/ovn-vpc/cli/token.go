@@ -28,7 +28,7 @@ Each role includes the permissions of the previous one:
 
     viewer    read, watch and plan
     editor    change VPCs and their resources
-    operator  set chassis, migratingTo, plug, interfaceID and bandwidth;
+    operator  set chassis, migratingTo, plug, interfaceID, bandwidth and suspended;
               choose the offering of a new VPC, if the entry names none
     admin     repair drift
 

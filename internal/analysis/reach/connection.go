@@ -277,7 +277,7 @@ func (p *Policy) explainUnreachableTarget(from *endpoint, t *target) string {
 	f := iputil.FamilyOf(t.address)
 	switch {
 	case t.to == nil:
-		return fmt.Sprintf("attachment %s is disabled", t.attachment)
+		return fmt.Sprintf("attachment %s is %s", t.attachment, p.guests[t.attachment].DescribeDisabled())
 	case from.isOutsideAddress() && !p.serves(p.findGateway(from.address), t.address):
 		return cmp.Or(p.explainBlocked(from.address), fmt.Sprintf("no gateway accepts traffic from %s to %s", from.address, t.address))
 	case from == p.outside && p.serves(p.public, t.address) && !p.public.remote.Overlaps(from.srcAddrs.ofFamily(f)):

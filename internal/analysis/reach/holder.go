@@ -82,7 +82,7 @@ func (p *Policy) explainUnheldInTier(v model.View, addr netip.Addr) string {
 		switch spec := owner.Spec.(type) {
 		case *model.AttachmentSpec:
 			if !spec.IsEnabled() {
-				return describeDisabled(owner.Metadata.Name)
+				return describeDisabled(owner.Metadata.Name, spec)
 			}
 			return ""
 		case *model.VirtualIPSpec:
@@ -96,6 +96,6 @@ func (p *Policy) explainUnheldInTier(v model.View, addr netip.Addr) string {
 	return fmt.Sprintf("no guest has the address %s", addr)
 }
 
-func describeDisabled(attachment string) string {
-	return fmt.Sprintf("attachment %s is disabled and cannot send or receive traffic", attachment)
+func describeDisabled(attachment string, spec *model.AttachmentSpec) string {
+	return fmt.Sprintf("attachment %s is %s and cannot send or receive traffic", attachment, spec.DescribeDisabled())
 }

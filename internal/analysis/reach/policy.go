@@ -320,7 +320,7 @@ func (b *policyBuilder) addAttachments() error {
 // assumed to have any address of its tier.
 func (p *Policy) addAttachment(g *guest, tier *endpoint) error {
 	if !g.IsEnabled() {
-		p.addNote("attachment %s is disabled and cannot send or receive traffic", g.name)
+		p.addNote("%s", describeDisabled(g.name, g.AttachmentSpec))
 		return nil
 	}
 	if !g.HasPortSecurity() {

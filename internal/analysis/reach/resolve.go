@@ -80,7 +80,7 @@ func (p *Policy) resolveName(text string) resolution {
 	case g == nil || e.Kind == api.EndpointTier:
 		return resolution{problem: fmt.Sprintf("endpoint %q not found", text)}
 	case !g.IsEnabled():
-		return resolution{loss: "an attachment is disabled and cannot send or receive traffic", disabled: g}
+		return resolution{loss: "an attachment is " + g.DescribeDisabled() + " and cannot send or receive traffic", disabled: g}
 	}
 	return splitIrregular(findEndpoint(p.attachments, e.Name))
 }
@@ -235,7 +235,7 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
 	for _, name := range holders {
 		g := p.guests[name]
 		if !g.IsEnabled() {
-			r.loss = describeDisabled(name)
+			r.loss = describeDisabled(name, g.AttachmentSpec)
 			continue
 		}
 

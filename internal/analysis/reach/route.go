@@ -93,7 +93,7 @@ func (p *Policy) listNextHops(route *model.Resource) (hops []*guest, loss string
 			if g := p.guests[name]; g.IsEnabled() {
 				hops = append(hops, g)
 			} else {
-				loss = fmt.Sprintf("next hop %s of route %s is disabled", name, route.Metadata.Name)
+				loss = fmt.Sprintf("next hop %s of route %s is %s", name, route.Metadata.Name, g.DescribeDisabled())
 			}
 		}
 	}

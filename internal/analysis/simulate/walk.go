@@ -84,6 +84,9 @@ func (v Verdict) outcomeOfLeaving() api.Outcome {
 // PortSecurity is the Reason for a packet that port security drops.
 const PortSecurity = "port security"
 
+// PortDisabled is the Reason for a packet from or to a disabled switch port.
+const PortDisabled = "the port is disabled"
+
 // The stages of a switch that apply ACLs.
 const (
 	fromLport = "from-lport"
@@ -151,7 +154,7 @@ func (w *walker) stopPacket(at Place, outcome api.Outcome) api.Outcome {
 // receiveFromGuest runs the switch's ingress pipeline for a packet from a guest or a physical network.
 func (w *walker) receiveFromGuest(from *switchPort, p match.Packet) api.Outcome {
 	if isFalse(from.row.Enabled) {
-		return w.dropPacket(from.place(), "the port is disabled")
+		return w.dropPacket(from.place(), PortDisabled)
 	}
 	if !from.maySend(p) {
 		return w.dropPacket(from.place(), PortSecurity)
@@ -224,7 +227,7 @@ func (w *walker) switchFrame(from *switchPort, p match.Packet) api.Outcome {
 // deliverToGuest runs the switch's egress pipeline for a guest port.
 func (w *walker) deliverToGuest(to *switchPort, p match.Packet) api.Outcome {
 	if isFalse(to.row.Enabled) {
-		return w.dropPacket(to.place(), "the port is disabled")
+		return w.dropPacket(to.place(), PortDisabled)
 	}
 
 	p.Outport = to.row.Name

@@ -121,7 +121,7 @@ func (t *tracer) traceAnnouncedRoute(src, dst host, h traffic.Packet) ([]*walk, 
 // traceToAnnouncedHop traces a packet for dst in a frame to the MAC of hop, which is in the sender's tier.
 func (t *tracer) traceToAnnouncedHop(src, dst, hop host, h traffic.Packet) (*walk, error) {
 	if hop.kind != hostGuest || !t.isEnabled(hop.guest.attachment) {
-		w := t.newUnsentWalk(src, dst, h, describeAbsentNextHop(hop))
+		w := t.newUnsentWalk(src, dst, h, t.describeAbsentNextHop(hop))
 		w.Outcome = api.OutcomeNoHost
 		w.Hops[0].Location = tierLabel(src.tier)
 		w.Hops[0].Verdict = string(api.OutcomeNoHost)
@@ -168,7 +168,7 @@ func (t *tracer) findReplyLossAtAnnouncedHop(server host, client netip.Addr) (ap
 		var reason string
 		switch {
 		case hop.kind != hostGuest || !t.isEnabled(hop.guest.attachment):
-			reason = describeAbsentNextHop(hop)
+			reason = t.describeAbsentNextHop(hop)
 		case !t.mayForwardTo(hop.guest.attachment, client):
 			reason = fmt.Sprintf("the port security of %s drops the packet", hop.guest.attachment)
 		default:

@@ -261,12 +261,33 @@ func (f *hopFormatter) formatSwitchStop(s *simulate.StopStep) api.TraceHop {
 	if f.pastRouter {
 		h = f.receiver
 	}
+
+	text := s.Reason
+	for _, guest := range []guestHost{f.src.guest, f.receiver.guest} {
+		isAtPort := s.Reason == simulate.PortDisabled && s.Port == guest.port
+		if isAtPort && f.isSuspended(guest.attachment) {
+			text = f.describeDisabled(guest.attachment)
+		}
+	}
+
 	return api.TraceHop{
 		Location: tierLabel(h.tier),
 		Chassis:  f.chassis.attachments[h.guest.attachment],
 		Verdict:  string(s.Outcome),
-		Text:     s.Reason,
+		Text:     text,
 	}
+}
+
+func (t *tracer) isSuspended(attachment string) bool {
+	return model.IsSuspended(t.graph.Get(t.makeID(model.KindAttachment, attachment)))
+}
+
+// describeDisabled explains why the port of an attachment passes no traffic.
+func (t *tracer) describeDisabled(attachment string) string {
+	if t.isSuspended(attachment) {
+		return "attachment " + attachment + " is suspended"
+	}
+	return "attachment " + attachment + " is disabled"
 }
 
 // addRouterHop adds the router's hop, unless an earlier step has. A packet is routed twice if it
@@ -297,7 +318,7 @@ func (f *hopFormatter) formatRouterHop() api.TraceHop {
 		hop = f.formatTierRouteHop(f.tierRoute, v)
 		if stop != nil {
 			hop.Verdict = string(stop.Outcome)
-			hop.Text += ", but " + describeAbsentNextHop(f.receiver)
+			hop.Text += ", but " + f.describeAbsentNextHop(f.receiver)
 		}
 	case policy != nil:
 		hop.Verdict = string(model.Deny)
@@ -365,8 +386,9 @@ func (f *hopFormatter) describeStop(s *simulate.StopStep) string {
 	case api.OutcomeNoHost:
 		// The user named another resource, and may not know which attachment is behind it.
 		isIndirect := f.dst.kind == hostFrontend || f.dst.virtualIP != ""
-		if isIndirect && f.receiver.guest.attachment != "" {
-			return "attachment " + f.receiver.guest.attachment + " is disabled"
+		hidesAttachment := isIndirect && f.receiver.guest.attachment != ""
+		if hidesAttachment || f.isSuspended(f.receiver.guest.attachment) {
+			return f.describeDisabled(f.receiver.guest.attachment)
 		}
 		return "no attachment has address " + f.receiver.addr.String()
 	}
@@ -374,10 +396,10 @@ func (f *hopFormatter) describeStop(s *simulate.StopStep) string {
 }
 
 // describeAbsentNextHop explains why the router finds no port for the next hop of a tier route.
-func describeAbsentNextHop(hop host) string {
+func (t *tracer) describeAbsentNextHop(hop host) string {
 	switch hop.kind {
 	case hostGuest:
-		return "attachment " + hop.guest.attachment + " is disabled"
+		return t.describeDisabled(hop.guest.attachment)
 	case hostUnheld:
 		return "virtual IP " + hop.virtualIP + " has no attachments"
 	default:

@@ -56,7 +56,7 @@ export function healthOf(r: Resource): Health | undefined {
   switch (r.kind) {
     case "Attachment": {
       const { state, reason } = r.status;
-      return { tone: attachmentTones[state], label: state, reason };
+      return { tone: attachmentTones[state], label: r.spec.suspended ? "suspended" : state, reason };
     }
     case "Gateway": {
       const { state, hasStandby, reason } = r.status;
@@ -70,7 +70,7 @@ export function healthOf(r: Resource): Health | undefined {
     case "LoadBalancer":
       return summarizeBackends(r.status.backends);
     case "Peering":
-      return { tone: peeringTones[r.status.state], label: r.status.state };
+      return { tone: peeringTones[r.status.state], label: r.status.state, reason: r.status.reason };
     case "ExternalNetwork":
       return summarizeUplinks(r.status.uplinks ?? []);
     case "VPC":

@@ -141,7 +141,7 @@ func attachmentColumns() []column {
 	return []column{
 		{"TIER", false, typedCell(func(s *spec, _ *status) string { return s.Tier })},
 		{"ADDRESSES", false, typedCell(func(_ *spec, s *status) string { return formatList(s.Addresses) })},
-		{"STATE", false, typedCell(func(_ *spec, s *status) string { return string(s.State) })},
+		{"STATE", false, typedCell(formatAttachmentState)},
 		{"CHASSIS", false, typedCell(func(_ *spec, s *status) string {
 			return formatChassis(s.Chassis, s.ChassisUnresponsive, s.ChassisUnverified)
 		})},
@@ -150,6 +150,13 @@ func attachmentColumns() []column {
 		{"SECURITY-GROUPS", true, typedCell(func(s *spec, _ *status) string { return strings.Join(s.SecurityGroups, ",") })},
 		{"REASON", true, typedCell(func(_ *spec, s *status) string { return s.Reason })},
 	}
+}
+
+func formatAttachmentState(spec *model.AttachmentSpec, status *model.AttachmentStatus) string {
+	if spec.Suspended {
+		return string(status.State) + " (suspended)"
+	}
+	return string(status.State)
 }
 
 func formatRouting(s *model.VPCSpec) string {

@@ -357,7 +357,10 @@ func (p *Printer) describeAttachment(props properties, o api.Object, spec *model
 	props.add("Allowed addresses", formatList(spec.AllowedAddresses))
 	props.add("IP families", formatField(reflect.ValueOf(spec.IPFamilies)))
 	props.add("Hostname", spec.Hostname)
-	props.add("Enabled", formatBool(spec.IsEnabled()))
+	props.add("Enabled", formatBool(spec.Enabled == nil || *spec.Enabled))
+	if spec.Suspended {
+		props.add("Suspended", formatBool(spec.Suspended))
+	}
 	if spec.Bandwidth != (model.Bandwidth{}) {
 		props.add("Ingress limit", string(spec.Bandwidth.Ingress))
 		props.add("Egress limit", string(spec.Bandwidth.Egress))

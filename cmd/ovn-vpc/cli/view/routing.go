@@ -47,6 +47,7 @@ func peeringColumns() []column {
 		{"CIDRS", false, typedCell(func(_ *spec, s *status) string { return formatList(s.CIDRs) })},
 		{"PEER-CIDRS", false, typedCell(func(_ *spec, s *status) string { return formatList(s.PeerCIDRs) })},
 		{"MTU", true, typedCell(func(_ *spec, s *status) string { return formatMTU(s.MTU) })},
+		{"REASON", true, typedCell(func(_ *spec, s *status) string { return s.Reason })},
 	}
 }
 

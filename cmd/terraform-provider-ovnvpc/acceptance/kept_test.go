@@ -54,4 +54,15 @@ func TestRemovingAKeptArgumentResetsIt(t *testing.T) {
 
 	require.NotContains(t, w.apply(publicVPC+attachment("vm", `tier = "web"`)), "No preview")
 	require.Empty(t, i.listKeptInUse())
+
+	t.Log("the plan also removes a value that someone else has changed")
+	w.apply(pinned)
+	i.cli("", "patch", "externalnetwork", "internet", "--set=chassis=hv1,hv2")
+	i.cli("", "patch", "gateway", "shop/internet", "--set=chassis=hv2")
+	w.env = append(w.env, "OVN_VPC_TOKEN="+shopEditor)
+	require.Contains(t, w.preview(publicVPC), "This token may not update VPC shop")
+	require.Equal(t, []string{"Gateway.chassis"}, i.listKeptInUse())
+	w.env = append(w.env, "OVN_VPC_TOKEN="+admin)
+	require.NotContains(t, w.apply(publicVPC), "No preview")
+	require.Empty(t, i.listKeptInUse())
 }

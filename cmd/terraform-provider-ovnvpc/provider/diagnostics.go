@@ -28,6 +28,7 @@ const (
 	expectationFix = "Change the rules, or change or remove the expectation. " +
 		"An expectation outside of this resource must be removed in an earlier apply."
 	restrictedFieldFix = "Use a credential with that role, or leave the field to an operator."
+	newConsentFix      = "To agree to the new VPC, apply both Peerings together with the CLI, or give this peering block another label."
 )
 
 // createBeforeDestroyFix follows the error about a name that is taken. OpenTofu does not tell a provider whether the name

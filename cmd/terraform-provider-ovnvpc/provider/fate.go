@@ -70,4 +70,11 @@ func (r *kindResource) checkFate(id model.ID, f fate, out *tfdiag.Diagnostics) {
 	case other != fateUnplanned && other != f:
 		out.AddError("The plan would delete "+id.String()+", which the configuration still has", keptResourceFix)
 	}
+
+	// OpenTofu would delete the other resources of the VPC, and then fail on the VPC itself.
+	isVPCOrKept := id.Kind == model.KindVPC || f == fateKept
+	if stranded, ok := r.session.findStranded(id.Scope()); ok && isVPCOrKept {
+		out.AddError("The plan would delete VPC "+stranded.VPC+", in which the configuration still has "+stranded.String(),
+			"Set the vpc of that resource to the name attribute of an ovnvpc_vpc, or remove the resource.")
+	}
 }

@@ -9,7 +9,9 @@ import (
 	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
+	"github.com/ovn-vpc/ovn-vpc/server/client"
 )
 
 // An operator may set some fields that a configuration omits, such as the chassis of an attachment (model.KeptUnlessOwned).
@@ -18,6 +20,8 @@ import (
 //
 //   - An attribute that is not computed, or a block, stays null in the state unless it is configured.
 //   - A computed attribute, such as interface_id, always has the stored value. The private state lists the configured ones.
+//
+// No plan resets the attribute suspended (model.KeptAlways), so it does not matter where its value came from.
 
 // configuredKey holds the names of the configured attributes in the private state, as JSON.
 const configuredKey = "configured"
@@ -69,7 +73,7 @@ func (t objectType) refreshConfigured(ctx context.Context, private privateState,
 }
 
 // planConfigured notes which attributes a configuration sets. It returns those that keep their
-// values, because neither this configuration nor the previous one sets them.
+// values, because neither this configuration nor the previous one sets them, or because no omission resets them.
 func (t objectType) planConfigured(ctx context.Context, private privateState, config values) (kept []string, problems tfdiag.Diagnostics) {
 	previous := t.readConfigured(ctx, private)
 	var configured []string
@@ -78,6 +82,13 @@ func (t objectType) planConfigured(ctx context.Context, private privateState, co
 			configured = append(configured, name)
 		} else if !slices.Contains(previous, name) {
 			kept = append(kept, name)
+		}
+	}
+
+	for _, a := range t.spec.children {
+		hasConstantDefault := a.isComputed && a.Computed == ""
+		if a.Kept == model.KeptAlways && hasConstantDefault && config[a.Name] == nil {
+			kept = append(kept, a.Name)
 		}
 	}
 	return kept, writeConfigured(ctx, private, configured)
@@ -93,7 +104,7 @@ func withPriorValues(config, prior values, names []string) values {
 }
 
 // loadUpdate is like loadSet, but makes the resource reset the kept attributes that the plan removes. prior may be nil.
-// A VPC's members need no such care, because they are applied, and the server knows which fields their manager has set.
+// For a VPC's members, see resetMembers.
 func (r *kindResource) loadUpdate(planned, prior values) (*model.Set, diag.Diagnostics) {
 	set, problems := r.loadSet(planned)
 	if problems.HasErrors() {
@@ -101,10 +112,45 @@ func (r *kindResource) loadUpdate(planned, prior values) (*model.Set, diag.Diagn
 	}
 
 	source := set.Resources[0].Source
-	for _, name := range r.root.kind.KeptFields() {
-		if prior[name] != nil && planned[name] == nil {
-			source.Explicit = append(source.Explicit, name)
-		}
+	source.Explicit = append(source.Explicit, r.root.listRemovedKept(planned, prior)...)
+
+	// The plan repeats "suspended = false" of the state. A retry must not take that for an order to lift a newer suspension.
+	if isEqual(planned[suspendedKey], prior[suspendedKey]) {
+		source.Explicit = slices.DeleteFunc(source.Explicit, func(name string) bool { return name == suspendedKey })
 	}
 	return set, problems
+}
+
+// listRemovedKept returns the kept attributes that a plan removes. prior may be nil.
+func (t objectType) listRemovedKept(planned, prior values) []string {
+	return slices.DeleteFunc(t.kind.KeptFields(), func(name string) bool { return prior[name] == nil || planned[name] != nil })
+}
+
+// listResetMembers returns the members from which a plan removes a kept attribute, such as the chassis of a gateway.
+func (r *kindResource) listResetMembers(planned, prior values) (ids []model.ID) {
+	for _, o := range r.listObjects(planned)[1:] {
+		if len(o.listRemovedKept(o.values, findMember(prior, o.id))) > 0 {
+			ids = append(ids, o.id)
+		}
+	}
+	return ids
+}
+
+// resetMembers overwrites those of listResetMembers that still have a kept value. The apply of the VPC resets only
+// the values that its own manager has set, and its documents have no way to say "none" for a list.
+func resetMembers(ctx context.Context, c *client.Client, set *model.Set, ids []model.ID) error {
+	for _, id := range ids {
+		current, err := readObject(ctx, c, id)
+		if err != nil {
+			return err
+		}
+		if len(current.Resource.KeptFieldsInUse()) == 0 {
+			continue
+		}
+
+		if _, err := c.Replace(ctx, set.Get(id), model.Version(current.Resource), api.WaitNone); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -58,6 +58,16 @@ func (r *kindResource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRe
 	resp.RequiresReplace = change.replacing
 	earlier := r.session.recordPlan(identify(r.root.kind, config), change)
 
+	// The first call for -replace looks like no change. A tainted resource has only one call, without its prior state.
+	switch {
+	case len(change.replacing) > 0:
+		r.checkReplaceable(ctx, prior, config, &resp.Diagnostics)
+	case isSecondCall && earlier.prior != nil:
+		r.checkReplaceable(ctx, earlier.prior, config, &resp.Diagnostics)
+	case prior == nil:
+		r.checkTainted(config, &resp.Diagnostics)
+	}
+
 	// The preview of the second call is misleading, because the server takes it for an update of the old resource.
 	// For example, an editor may replace an attachment that has a chassis, but may not remove the chassis.
 	if !isSecondCall {

@@ -63,6 +63,7 @@ func (p *preview) send(ctx context.Context, set *model.Set, options api.ChangeOp
 
 // report adds the traffic that the change opens and closes as a warning, and each violated expectation as an error.
 //
+// A violation is only a warning if the preview is a guess: see isIncomplete and assumesDeletions.
 // A change that the server rejects is only a warning, because the same run may first remove the cause.
 func (p *preview) report(ctx context.Context, config values) {
 	session := p.resource.session
@@ -95,12 +96,17 @@ func (p *preview) report(ctx context.Context, config values) {
 		replaced = options.Delete
 	}
 
+	// The apply deletes a separate resource in a step of its own, which no expectation can reject. And before it
+	// deletes a predecessor, it may point a floating IP to the replacement. The preview has neither order.
+	assumesDeletions := slices.ContainsFunc(options.Delete, func(id model.ID) bool { return findMember(p.prior, id) == nil })
+
 	previewed := session.addPlannedShared(withTemporaryNames(set, replaced))
 	plan, err := p.send(ctx, previewed, options)
 	isRejected := errors.As(err, new(*api.InvalidError)) || client.IsNotFound(err)
 	switch {
 	case err == nil:
-		p.reportPlan(plan, isIncomplete)
+		p.reportPlan(plan, isIncomplete || assumesDeletions)
+		p.reportDeniedResets(ctx, set, replaced)
 	case !isRejected:
 		p.resource.reportError(p.diagnostics, p.planned, "Cannot plan "+p.id().String(), err)
 	case !isIncomplete:
@@ -108,6 +114,27 @@ func (p *preview) report(ctx context.Context, config values) {
 		reason := cmp.Or(describeProblems(rejections), err.Error())
 		p.diagnostics.AddWarning("No preview of "+p.id().String(), fmt.Sprintf(
 			"The server rejects the change as things are now:\n\n%s\n\n%s", reason, notChecked))
+	}
+}
+
+// reportDeniedResets warns if the token may not make the writes of resetMembers, which the VPC's own preview lacks.
+func (p *preview) reportDeniedResets(ctx context.Context, set *model.Set, replaced []model.ID) {
+	ids := slices.DeleteFunc(p.resource.listResetMembers(p.planned, p.prior), func(id model.ID) bool { return slices.Contains(replaced, id) })
+	if len(ids) == 0 {
+		return
+	}
+
+	err := p.resource.session.retry(ctx, noManager, func(ctx context.Context, c *client.Client) error {
+		return resetMembers(ctx, c.With(api.ChangeOptions{DryRun: true}), set, ids)
+	})
+	p.warnOfRestrictedFields("update "+p.id().String(), err)
+}
+
+// warnOfRestrictedFields warns if a dry run has failed because of a restricted field. The apply may have another token.
+func (p *preview) warnOfRestrictedFields(action string, err error) {
+	denials := slices.DeleteFunc(findProblems(err).FilterByCode(diag.CodeForbidden), func(d diag.Diagnostic) bool { return d.Field == "" })
+	if len(denials) > 0 {
+		p.diagnostics.AddWarning("This token may not "+action, describeProblems(denials))
 	}
 }
 
@@ -130,6 +157,8 @@ func (p *preview) warnOfUnknownValues() {
 // It ignores other failures, such as users that the same run deletes first.
 func (p *preview) reportDeletion(ctx context.Context) {
 	id := identify(p.resource.root.kind, p.prior)
+	p.resource.session.recordChange(id, nil)
+
 	var ids []model.ID
 	for _, o := range p.resource.listObjects(p.prior) {
 		ids = append(ids, o.id)
@@ -145,6 +174,7 @@ func (p *preview) reportDeletion(ctx context.Context) {
 		p.diagnostics.AddWarning("Deleting "+id.String()+" violates an expectation",
 			describeError(api.Invalid(violations))+"\n\nUnless this run deletes the expectation first, the apply fails.")
 	}
+	p.warnOfRestrictedFields("delete "+id.String(), err)
 	if err == nil {
 		p.resource.report(p.diagnostics, p.prior, result.Diagnostics)
 		p.traffic = append(p.traffic, reportImpacts(p.diagnostics, "Deleting "+id.String(), result.Impacts())...)
@@ -214,13 +244,13 @@ func (p *preview) listSeparateUsers(stored *model.Graph, removed []model.ID) (us
 	return users
 }
 
-// reportPlan reports a successful preview. If it is incomplete, a violation may be gone by the time of the apply.
-func (p *preview) reportPlan(plan *api.Plan, isIncomplete bool) {
+// reportPlan reports a successful preview. If it is a guess, a violation may be gone by the time of the apply.
+func (p *preview) reportPlan(plan *api.Plan, isGuess bool) {
 	for _, d := range plan.Diagnostics {
 		if d.Code == diag.CodeProtected {
 			continue // the preview is that of an apply, but Update names its one resource, and so needs no approval
 		}
-		if d.Code == diag.CodeExpectation && !isIncomplete {
+		if d.Code == diag.CodeExpectation && !isGuess {
 			d.Severity = diag.LevelError
 		}
 		p.resource.report(p.diagnostics, p.planned, diag.Diagnostics{d})

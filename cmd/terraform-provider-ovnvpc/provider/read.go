@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	tfdiag "github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -27,9 +28,13 @@ func (r *kindResource) readStored(ctx context.Context, c *client.Client, id mode
 	graph := model.NewGraph()
 	for _, o := range objects {
 		isBuiltin := o.Resource.Kind == model.KindACL && model.IsBuiltinACL(o.Resource.Metadata.Name)
-		if !isBuiltin {
-			graph.Put(o.Resource)
+		if isBuiltin {
+			continue
 		}
+		if status, ok := o.Status.(*model.PeeringStatus); ok {
+			o.Resource = model.WithDeletedPeer(o.Resource, status.PeerDeleted)
+		}
+		graph.Put(o.Resource)
 	}
 	return graph, nil
 }
@@ -66,11 +71,26 @@ func (r *kindResource) Read(ctx context.Context, req resource.ReadRequest, resp 
 		return
 	}
 
+	if model.IsSuspended(stored.Get(id)) {
+		r.session.suspended.Store(id, true)
+	}
+	warnAboutDeletedPeers(&resp.Diagnostics, stored, id.Name)
+
 	if !isKnown {
 		prior = nil
 	}
 	resp.Diagnostics.Append(r.root.refreshConfigured(ctx, resp.Private, prior, stored.Get(id))...)
 	resp.State.Raw = r.schema.encode(req.State.Raw.Type(), r.refresh(id, prior, stored))
+}
+
+// warnAboutDeletedPeers names the peerings of a VPC that wait for new consent. A plan shows no change for them.
+func warnAboutDeletedPeers(out *tfdiag.Diagnostics, stored *model.Graph, vpc string) {
+	for _, peering := range model.List(stored, vpc, model.KindPeering) {
+		if model.HasDeletedPeer(peering) {
+			problem, _ := model.ExplainPending(peering)
+			out.AddWarning(peering.ID().String()+" is pending, because "+problem, newConsentFix)
+		}
+	}
 }
 
 // refresh returns the state for the stored resources. prior is nil for an import.

@@ -185,7 +185,7 @@ func (u *vpcUpdate) check(out *tfdiag.Diagnostics) {
 	// user counts as an obstacle to the replacement of any other resource.
 	for id, manager := range u.foreign {
 		if _, isReplaced := u.replaced[id]; !isReplaced || len(u.replaced) > 1 {
-			reasons = append(reasons, fmt.Sprintf("%s was created by %q instead of OpenTofu", id, manager))
+			reasons = append(reasons, describeForeign(id, manager))
 		}
 	}
 	if len(reasons) == 0 {

@@ -46,6 +46,8 @@ type session struct {
 
 	// read has the IDs of the resources that Read was called for.
 	read sync.Map
+	// suspended has the IDs of the attachments that Read has found suspended.
+	suspended sync.Map
 	// updates has a *vpcUpdate for the ID of each VPC that this run updates.
 	updates sync.Map
 	// deleted has the IDs of the resources and members that this run has started to delete.
@@ -165,6 +167,22 @@ func (s *session) recordPlan(id model.ID, change plannedChange) plannedChange {
 	previous := s.plans[id]
 	s.plans[id] = change
 	return previous
+}
+
+// findStranded returns a resource that the plans so far keep in a VPC that they delete.
+func (s *session) findStranded(vpc string) (model.ID, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.fates[model.VPCID(vpc)] != fateDeleted {
+		return model.ID{}, false
+	}
+
+	for id, f := range s.fates {
+		if id.VPC == vpc && f == fateKept {
+			return id, true
+		}
+	}
+	return model.ID{}, false
 }
 
 // recordFate stores the fate of a resource. It returns the previous fate of this run, or fateUnplanned.

@@ -229,6 +229,9 @@ func (r *kindResource) Update(ctx context.Context, req resource.UpdateRequest, r
 		if err := w.write(ctx, c, set, stored.Get(id), removed); err != nil {
 			return err
 		}
+		if err := resetMembers(ctx, c, set, r.listResetMembers(planned, prior)); err != nil {
+			return err
+		}
 
 		stored, err = r.readOwned(ctx, c, id, manager)
 		return err

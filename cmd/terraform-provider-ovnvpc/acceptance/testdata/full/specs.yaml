@@ -251,6 +251,7 @@ spec:
   chassis: hv1
   migratingTo: hv2
   enabled: false
+  suspended: true
   securityGroups: [web]
 ---
 apiVersion: ovn-vpc/v1

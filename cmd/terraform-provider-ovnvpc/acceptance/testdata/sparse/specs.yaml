@@ -157,6 +157,7 @@ spec:
   tier: web
   addresses: [10.0.1.10]
   mac: 02:00:00:00:00:01
+  suspended: false
 ---
 apiVersion: ovn-vpc/v1
 kind: Attachment

@@ -299,7 +299,7 @@ func TestEditorCannotEndASuspension(t *testing.T) {
 	f.requestAs("tenant", "POST", "/v1/apply", vmDocument("")).requireStatus(200)
 	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"suspended": true, "interfaceID": "red/other"}}`).requireStatus(200)
 
-	f.requestAs("tenant", "POST", "/v1/apply", other).requireStatus(422)
+	f.requestAs("tenant", "POST", "/v1/apply", other).requireStatus(409)
 	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"interfaceID": "vm-1"}}`).requireStatus(200)
 	f.requireKept("tenant", vmPath, vmDocument(`, "interfaceID": "vm-1", "enabled": true`), "spec.suspended", auth.Operator)
 	f.requireForbidden("tenant", vmPath, vmDocument(`, "interfaceID": "vm-1", "suspended": false`), "spec.suspended", auth.Operator)

@@ -51,7 +51,12 @@ func (p *planner) warnAboutMissingConsent(m Mutation, peering *model.Resource) {
 	peer := model.PeerOf(peering)
 	other := model.FindPeering(model.WithoutPreconditions(sp.after), peer, sp.scope)
 	_, wasExportedWithMark := model.ImportDeletedPeer(m.Resource)
-	isRestored := p.changes[m.ID].before == nil && m.Resource.Ownership != nil
+	isExported := m.Resource.Ownership != nil
+
+	// A caller who may not view the peer must not learn whether it has a Peering, so both cases get the same advice.
+	isUnanswered := other == nil || model.HasDeletedPeer(other)
+	mayNeedConsent := isUnanswered && p.changes[m.ID].before == nil && !p.request.CanView(peer)
+	consentFix := fmt.Sprintf("if the expectation needs the pending %s, apply both Peerings together", peering.ID())
 
 	problem, fix := model.ExplainPending(peering)
 	switch {
@@ -63,14 +68,17 @@ func (p *planner) warnAboutMissingConsent(m Mutation, peering *model.Resource) {
 		problem = fmt.Sprintf("%s has agreed to an earlier VPC %s, which was deleted", other.ID(), sp.scope)
 		fix = fmt.Sprintf(`if this is the same VPC, apply both Peerings together: "ovn-vpc get peering %s/%s -o yaml" prints the other one`,
 			peer, other.Metadata.Name)
-	case isRestored && (other == nil || model.HasDeletedPeer(other)) && !p.request.CanView(peer):
-		// The caller may not learn whether the peer has a Peering, so both cases get the same warning.
+	case mayNeedConsent && isExported:
+		// ExplainPending covers both cases.
+	case mayNeedConsent: // usually a first request, which needs no warning
+		sp.consentFix = consentFix
+		return
 	default:
 		return
 	}
 
 	p.report(peering.FieldWarning("spec.peer", "the peering stays pending, because "+problem, fix))
-	sp.consentFix = fmt.Sprintf("if the expectation needs the pending %s, apply both Peerings together", peering.ID())
+	sp.consentFix = consentFix
 }
 
 // appliesOtherSide reports whether the request is an apply whose input has the peer's answer to a Peering.

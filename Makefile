@@ -285,7 +285,9 @@ test-lab: ## start, test and stop the lab
 .PHONY: test-dist
 test-dist: setup dist bin/gotestsum ## check the files in dist/, build them again, install the deb package and run the container image (root)
 	@hack/setup.sh engine
-	@$(with-ovn) hack/lab.sh with-docker bin/gotestsum -- -count=1 -vet=off -timeout 30m -tags dist ./test/dist
+	@# A short run shares the lab's base image, Debian 13. A long run installs the package on the oldest Debian.
+	@$(with-ovn) env $(if $(filter 1,$(LONG)),LAB_DEBIAN=bookworm) hack/lab.sh with-docker \
+		bin/gotestsum -- -count=1 -vet=off -timeout 30m -tags dist ./test/dist
 
 .PHONY: test-hosts $(HOST_STAGES) test-hosts-ovn
 test-hosts: ## follow the guides on Debian hosts with systemd, the playbook and libvirt; RUN=pattern selects tests (root)

@@ -1,7 +1,7 @@
 # A lab with the OVN control plane, three hypervisors, the ovn-vpc API server and an "internet" host.
 # Start it with "make lab-up"; see docs/how-to/lab.md. These environment variables configure it:
 #
-#   LAB_DEBIAN     bookworm (OVN 23.03, the default) or trixie (25.03)
+#   LAB_DEBIAN     trixie (OVN 25.03, the default) or bookworm (23.03)
 #   LAB_ENCAP      vxlan (the default) or geneve
 #   LAB_NET        first three octets of the underlay subnet (default 198.18.1)
 #   LAB_NB_PORT    northbound database port on 127.0.0.1 (default 6641)
@@ -10,7 +10,7 @@
 #   COMPOSE_PROFILES=cluster   run each database as a three-server Raft cluster
 
 x-service: &service
-  image: "ovn-vpc-lab:${LAB_DEBIAN:-bookworm}"
+  image: "ovn-vpc-lab:${LAB_DEBIAN:-trixie}"
   pull_policy: never # the "central" service builds the image
   cap_drop: [ALL]
 
@@ -72,7 +72,7 @@ services:
       dockerfile: hack/lab/docker/Dockerfile
       network: "${LAB_BUILD_NETWORK:-default}"
       args:
-        DEBIAN: "${LAB_DEBIAN:-bookworm}"
+        DEBIAN: "${LAB_DEBIAN:-trixie}"
         BUILDER: "${LAB_BUILDER:-golang:1.26-bookworm}"
     environment: {<<: *environment, LAB_ADDRESS: "${LAB_NET:-198.18.1}.2"}
     networks: {underlay: {ipv4_address: "${LAB_NET:-198.18.1}.2"}}

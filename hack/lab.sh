@@ -19,7 +19,7 @@ export LC_ALL=C
 
 cache=${OVN_VPC_CACHE:-$HOME/.cache/ovn-vpc}
 engine=${OVN_VPC_ENGINE:-$cache/engine}
-suite=${LAB_DEBIAN:-bookworm}
+suite=${LAB_DEBIAN:-trixie}
 base=debian:$suite-slim
 label=org.ovn-vpc.lab
 api=http://127.0.0.1:${LAB_API_PORT:-8443}

@@ -1,8 +1,8 @@
 # The image for all services in docker-compose.yml. It contains Debian's OVN and Open vSwitch,
 # ovn-vpc and lab-node.
 
-# DEBIAN is bookworm (OVN 23.03) or trixie (OVN 25.03).
-ARG DEBIAN=bookworm
+# DEBIAN is trixie (OVN 25.03) or bookworm (OVN 23.03).
+ARG DEBIAN=trixie
 # BUILDER provides Go, because Debian's version is too old. "make lab-up" builds the binaries on
 # the host instead, and passes an image without Go.
 ARG BUILDER=golang:1.26-bookworm

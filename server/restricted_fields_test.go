@@ -301,7 +301,12 @@ func TestEditorCannotEndASuspension(t *testing.T) {
 
 	f.requestAs("tenant", "POST", "/v1/apply", other).requireStatus(409)
 	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"interfaceID": "vm-1"}}`).requireStatus(200)
-	f.requireKept("tenant", vmPath, vmDocument(`, "interfaceID": "vm-1", "enabled": true`), "spec.suspended", auth.Operator)
+	enabled := vmDocument(`, "interfaceID": "vm-1", "enabled": true`)
+	f.requestAs("tenant", "PUT", vmPath, enabled).requireRoleError("spec.suspended", auth.Operator)
+	for _, caller := range []string{"tenant", "root"} {
+		require.Contains(t, f.requestAs(caller, "POST", "/v1/apply", enabled).requireStatus(200).text, "stays disabled")
+		require.Equal(t, true, f.requestAs(caller, "GET", vmPath, "").document().Spec["suspended"])
+	}
 	f.requireForbidden("tenant", vmPath, vmDocument(`, "interfaceID": "vm-1", "suspended": false`), "spec.suspended", auth.Operator)
 	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"suspended": null}}`).requireStatus(422)
 

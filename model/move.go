@@ -14,6 +14,7 @@ import (
 //	a guest names another tier                   are replaced by addresses of that tier
 //	a tier is renamed, and keeps its prefixes    stay, because the new tier has them
 //	a tier loses all IPv6 prefixes               are released if they are IPv6 and derived
+//	the tier gets IPv6 again                     come back, even if the change does not name the guest
 //	a tier loses any other prefix                stay, so validation rejects the change
 //
 // A rename is no operation of its own. One change deletes a tier, creates another, and moves the guests.
@@ -148,21 +149,13 @@ func (r *Resource) WithoutDerivedIPv6(written, oldTier, tier *Resource) *Resourc
 	if !isAttachment || !LosesIPv6(oldTier, tier) || stored.Tier != tier.Metadata.Name {
 		return r
 	}
-	ipv4 := IPv4.findFirst(stored.Addresses)
-	if !ipv4.IsValid() || slices.Contains(stored.IPFamilies, IPv6) {
+	if slices.Contains(stored.IPFamilies, IPv6) {
 		return r
 	}
 
-	old := oldTier.Spec.(*TierSpec)
 	isReleased := func(addr netip.Addr) bool {
-		subnet := iputil.FindPrefix(old.CIDRs, addr)
 		isWritten := written != nil && slices.Contains(written.Spec.(*AttachmentSpec).Addresses, addr)
-		if subnet < 0 || isWritten {
-			return false
-		}
-		embedded, _ := ipam.Embed(old.CIDRs[subnet], ipv4)
-		formed, _ := old.SLAACAddress(stored.MAC)
-		return addr == embedded || addr == formed
+		return !isWritten && stored.derivesIPv6(oldTier.Spec.(*TierSpec), addr)
 	}
 	if !slices.ContainsFunc(stored.Addresses, isReleased) {
 		return r
@@ -171,4 +164,42 @@ func (r *Resource) WithoutDerivedIPv6(written, oldTier, tier *Resource) *Resourc
 	spec := *stored
 	spec.Addresses = slices.DeleteFunc(slices.Clone(stored.Addresses), isReleased)
 	return r.WithSpec(&spec)
+}
+
+// GainsIPv6 reports whether a change adds the first IPv6 prefix to an existing tier. Either resource may be nil, or of another kind.
+func GainsIPv6(before, after *Resource) bool { return LosesIPv6(after, before) }
+
+// WithFormerIPv6 undoes WithoutDerivedIPv6. It returns an attachment with the derived IPv6 address that it has released
+// earlier, if its tier has that address again, and nobody else holds it. Otherwise, and for other kinds, it returns r itself.
+func (r *Resource) WithFormerIPv6(v View, former []HeldValue) *Resource {
+	stored, isAttachment := r.Spec.(*AttachmentSpec)
+	if !isAttachment || len(stored.IPFamilies) > 0 || slices.ContainsFunc(stored.Addresses, netip.Addr.Is6) {
+		return r
+	}
+
+	tier := v.Get(r.siblingID(KindTier, stored.Tier))
+	for _, value := range former {
+		addr, err := netip.ParseAddr(value.Address)
+		if err != nil || !stored.derivesIPv6(tier.Spec.(*TierSpec), addr) || len(v.Holders(addressClaim(tier.ID(), addr))) > 0 {
+			continue
+		}
+
+		spec := *stored
+		spec.Addresses = append(slices.Clone(stored.Addresses), addr)
+		return r.WithSpec(&spec)
+	}
+	return r
+}
+
+// derivesIPv6 reports whether an IPv6 address of a tier follows from the IPv4 address or the MAC of a guest that has IPv4.
+func (s *AttachmentSpec) derivesIPv6(tier *TierSpec, addr netip.Addr) bool {
+	ipv4 := IPv4.findFirst(s.Addresses)
+	subnet := iputil.FindPrefix(tier.CIDRs, addr)
+	if !ipv4.IsValid() || !addr.Is6() || subnet < 0 {
+		return false
+	}
+
+	embedded, _ := ipam.Embed(tier.CIDRs[subnet], ipv4)
+	formed, _ := tier.SLAACAddress(s.MAC)
+	return addr == embedded || addr == formed
 }

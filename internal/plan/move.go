@@ -4,8 +4,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
-// A request can change resources that it does not name, the followers. The guests of a tier follow the removal of its
-// IPv6, and a load balancer follows a backend to another tier. See model/move.go.
+// A request can change resources that it does not name, the followers. The guests of a tier follow the removal and the
+// return of its IPv6, and a load balancer follows a backend to another tier. See model/move.go.
 
 // addFollowers makes the followers part of the input, so that they are allocated and validated like written resources.
 // It returns a mutation for each. Those are not in planner.mutations, so all of the request's authorizers apply.
@@ -30,6 +30,15 @@ func (p *planner) addFollowers(puts []Mutation) (followers []Mutation) {
 				if released != r {
 					p.setDesired(r.ID(), released)
 					follow(released)
+				}
+			}
+		}
+
+		// The revert of that removal does not name the guests of an orchestrator either.
+		if model.GainsIPv6(c.before, c.after) {
+			for _, r := range model.Users(model.WithoutPreconditions(desired), m.ID) {
+				if restored := r.WithFormerIPv6(desired, p.snap.Former(r.ID())); restored != r {
+					follow(restored)
 				}
 			}
 		}

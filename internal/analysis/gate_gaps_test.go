@@ -118,15 +118,18 @@ func TestCheckGapsAcceptsOnlyListedEdits(t *testing.T) {
 		"tier shrinks":               {change: []string{"10.0.1.0/24", "10.0.1.0/25"}, refusedWith: all},
 		"new tier behind a next hop": {change: enable("Tier v/new"), refusedWith: routed},
 
-		"host name":           {change: setLog1("hostname: log")},
-		"new guest":           {change: enable("Attachment v/log-3")},
-		"guest is enabled":    {prepare: []string{"#Attachment v/log-3: ", "Attachment v/log-3: enabled: false, "}, change: []string{"enabled: false, tier", "tier"}},
-		"guest is disabled":   {change: setLog1("enabled: false"), refusedWith: all},
-		"guest is deleted":    {change: []string{"Attachment v/log-2", "#Attachment v/log-2"}, refusedWith: all},
-		"guest is renumbered": {change: []string{"10.0.1.11", "10.0.1.21"}, refusedWith: all},
-		"guest moves out":     {change: []string{"log, addresses: [10.0.1.12]", "app, addresses: [10.0.2.12]"}, refusedWith: all},
-		"guest moves in":      {change: []string{"app, addresses: [10.0.2.11]", "log, addresses: [10.0.1.21]"}, refusedWith: all},
-		"other guest goes":    {change: []string{"Attachment v/app-1", "#Attachment v/app-1"}},
+		"host name":                {change: setLog1("hostname: log")},
+		"new guest":                {change: enable("Attachment v/log-3")},
+		"guest is enabled":         {prepare: []string{"#Attachment v/log-3: ", "Attachment v/log-3: enabled: false, "}, change: []string{"enabled: false, tier", "tier"}},
+		"guest is disabled":        {change: setLog1("enabled: false"), refusedWith: all},
+		"guest is deleted":         {change: []string{"Attachment v/log-2", "#Attachment v/log-2"}, refusedWith: all},
+		"guest is renumbered":      {change: []string{"10.0.1.11", "10.0.1.21"}, refusedWith: all},
+		"guest is suspended":       {change: setLog1("suspended: true"), refusedWith: all},
+		"other guest is suspended": {change: setApp1("suspended: true")},
+		"suspension ends":          {prepare: []string{"#Attachment v/log-3: ", "Attachment v/log-3: suspended: true, "}, change: []string{"suspended: true, ", ""}},
+		"guest moves out":          {change: []string{"log, addresses: [10.0.1.12]", "app, addresses: [10.0.2.12]"}, refusedWith: all},
+		"guest moves in":           {change: []string{"app, addresses: [10.0.2.11]", "log, addresses: [10.0.1.21]"}, refusedWith: all},
+		"other guest goes":         {change: []string{"Attachment v/app-1", "#Attachment v/app-1"}},
 		"new guest takes an allowed address": {
 			prepare: setLog1("allowedAddresses: [10.0.1.13/32]"), change: enable("Attachment v/log-3"), refusedWith: all,
 		},
@@ -187,6 +190,7 @@ func TestPredictDenialsFollowsTheEditOfAGuest(t *testing.T) {
 
 	for reason, change := range map[string][]string{
 		"group first/ingress default on the path through log-1": {"v/log-1: ", "v/log-1: securityGroups: [first], "},
+		"attachment app-1 is suspended":                         {"v/app-1: ", "v/app-1: suspended: true, "},
 		"default-deny/ingress default":                          append(enable("Tier v/new"), "app, addresses: [10.0.2.11]", "new, addresses: [10.0.4.11]"),
 	} {
 		after := loadGapSpecs(t, strings.NewReplacer(change...).Replace(specs))

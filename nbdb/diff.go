@@ -34,6 +34,8 @@ const KeyBorrowed = KeyPrefix + "borrowed"
 func (m Managed) managedValue(r, want Row, column string) (value any, partial bool) {
 	keys, listed := m[r.Table()][column]
 	switch {
+	case column == want.IDs()[KeyEdgeColumn]:
+		return nil, false
 	case listed && keys == nil:
 		return columnValue(r, column), false
 	case !listed && column != columnExternalIDs:

@@ -1,5 +1,7 @@
 package nbdb
 
+import "slices"
+
 // Edge is one element of a set column: the row From of Table holds Target in
 // Column. Edges are written as mutations, so that writers of one set do not conflict.
 //
@@ -9,9 +11,23 @@ type Edge struct{ Table, From, Column, Target string }
 // TargetTable returns the table of Target, or "" if the column holds no references.
 func (e Edge) TargetTable() string { return findReference(e.Table, e.Column).Target }
 
-// EdgesOf returns the elements of the row's reference columns that are Set or Owning.
+// IsValue reports whether Target is a plain value, such as an address, and not the UUID of a row.
+func (e Edge) IsValue() bool { return e.TargetTable() == "" }
+
+// KeyEdgeColumn is an external_ids key. Its value names a set column of plain values, such as Address_Set.addresses.
+// In this row, the elements of that column are edges, so Diff does not compare the column as a whole.
+const KeyEdgeColumn = KeyPrefix + "edge-column"
+
+// EdgesOf returns the elements of the row's reference columns that are Set or Owning, and of its KeyEdgeColumn.
 func EdgesOf(r Row) []Edge {
 	var edges []Edge
+	if column := r.IDs()[KeyEdgeColumn]; slices.Contains(layoutOf(r).columns, column) {
+		values, _ := columnValue(r, column).([]string)
+		for _, value := range values {
+			edges = append(edges, Edge{Table: r.Table(), From: r.ID(), Column: column, Target: value})
+		}
+	}
+
 	for _, ref := range referencesByTable()[r.Table()] {
 		if ref.Set || ref.Owning {
 			for _, target := range ref.Targets(r) {

@@ -2,23 +2,39 @@ package translate
 
 import (
 	"github.com/ovn-vpc/ovn-vpc/model"
-	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
 	"github.com/ovn-vpc/ovn-vpc/translate/match"
 )
 
-// A FloatingIP becomes a NAT row on the VPC's router, and two ACL rows that let its address pass the
+// A FloatingIP becomes a NAT row on the VPC's router, and an element of the address set that passes the
 // gateway's guard (guard.go). If the attachment "a" has the address 10.0.1.11:
 //
 //	kind: FloatingIP
 //	metadata: {name: a, vpc: shop}
 //	spec: {gateway: internet, address: 203.0.113.21, attachment: a}
 //
-//	NAT  dnat_and_snat, external_ip=203.0.113.21, logical_ip=10.0.1.11
-//	ACL  to-lport    1001  outport == "shop/gateway.internet/rtr" && ip4.dst == 203.0.113.21  allow-stateless
-//	ACL  from-lport  1001  inport == "shop/gateway.internet/rtr" && ip4.src == 203.0.113.21   allow-stateless
+//	NAT          dnat_and_snat, external_ip=203.0.113.21, logical_ip=10.0.1.11
+//	Address_Set  ovnvpc.shop._fip.internet gains 203.0.113.21
+//
+// It has no ACL row, because ovn-northd 25.03 builds the flows of all VPCs again when an ACL row changes.
 
-// addFloatingIP adds a static NAT. A floating IP without a target has its ACL rows too, so that assigning or
+func floatingSetKey(gateway *model.Resource) string { return resourceKey(gateway, "floating-ips") }
+
+// addFloatingSet adds the empty set of a gateway's floating IPs, and returns its name. Each floating IP adds an
+// edge, so that the gateway's rows do not depend on its floating IPs, and concurrent writers do not conflict.
+func (b *builder) addFloatingSet(gateway *model.Resource) string {
+	key := floatingSetKey(gateway)
+	set := &nbdb.AddressSet{
+		UUID:        b.rowUUID(nbdb.AddressSetTable, key),
+		Name:        PortGroupName(gateway.Scope(), "_fip."+gateway.Metadata.Name),
+		ExternalIDs: b.ownerLabels(key),
+	}
+	set.ExternalIDs[nbdb.KeyEdgeColumn] = "addresses"
+	b.addRow(set)
+	return set.Name
+}
+
+// addFloatingIP adds a static NAT. A floating IP without a target passes the guard too, so that assigning or
 // moving it changes only the NAT row.
 func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 	gateway := b.getResource(model.KindGateway, spec.Gateway)
@@ -26,7 +42,7 @@ func (b *builder) addFloatingIP(spec *model.FloatingIPSpec) {
 		b.fail("gateway is not resolved")
 		return
 	}
-	b.addGuardExceptions(gateway, iputil.HostPrefix(spec.Address))
+	b.addEdge(nbdb.AddressSetTable, b.rowUUID(nbdb.AddressSetTable, floatingSetKey(gateway)), "addresses", spec.Address.String())
 
 	target := model.FloatingTargetOf(b.view, b.resource)
 	if target == nil {

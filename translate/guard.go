@@ -14,12 +14,13 @@ import (
 // to-lport packets enter the VPC, and from-lport packets leave it. For a gateway with the address 203.0.113.10:
 //
 //	to-lport    1002  from an address that cannot be outside, such as the VPC's own  drop
-//	to-lport    1001  to 203.0.113.10                                                allow
+//	to-lport    1001  to 203.0.113.10, or to a floating IP                           allow
 //	to-lport    1000  all other IP packets                                           drop
-//	from-lport  1001  from 203.0.113.10                                              allow
+//	from-lport  1001  from 203.0.113.10, or from a floating IP                       allow
 //	from-lport  1000  all other IP packets                                           drop
 //
-// Each floating IP and public service adds two more rows at 1001, its "exceptions".
+// The rows at 1001 are the "exceptions". They name an address set, to which each floating IP adds its address.
+// Each public service has two such rows of its own instead, because several services can share an address.
 
 // addGuard adds the ACL rows that protect a gateway's port on the external switch. Without them, a
 // neighbor could route to private addresses or spoof them, and untranslated packets could leave.
@@ -35,7 +36,11 @@ func (b *builder) addGuard(uplink *model.Uplink) {
 	if len(v6) > 0 {
 		own = append(own, linkLocal, linkMulticast) // for neighbor discovery
 	}
-	b.addGuardExceptions(uplink.Gateway, own...)
+	var sets []string
+	if uplink.Spec.Type == model.GatewayPublic {
+		sets = append(sets, b.addFloatingSet(uplink.Gateway))
+	}
+	b.addGuardExceptions(uplink.Gateway, own, sets...)
 
 	for _, direction := range []string{toLport, fromLport} {
 		b.addGuardRow(uplink.Gateway, direction, prioGuardDefault, match.Is(match.IP), actionDrop)
@@ -65,11 +70,13 @@ func canGuardStandby(gateway *model.Resource) bool {
 	return gateway.Spec.(*model.GatewaySpec).Address(model.IPv4).IsValid()
 }
 
-// addGuardExceptions lets traffic to and from some of the VPC's addresses pass a gateway. Each
-// resource has its own exceptions, so that a new public address changes no existing row.
-func (b *builder) addGuardExceptions(gateway *model.Resource, addresses ...netip.Prefix) {
-	b.addGuardRow(gateway, toLport, prioGuardException, matchDestination(addresses...), actionUntracked)
-	b.addGuardRow(gateway, fromLport, prioGuardException, matchSource(addresses...), actionUntracked)
+// addGuardExceptions lets traffic to and from some of the VPC's addresses, and those of some IPv4 address sets,
+// pass a gateway. Each resource has its own exceptions, so that a new public address changes no existing ACL row.
+func (b *builder) addGuardExceptions(gateway *model.Resource, addresses []netip.Prefix, sets ...string) {
+	inbound := match.Or(match.AddrsOrSets(match.IP4Dst, addresses, sets...), match.Addrs(match.IP6Dst, addresses...))
+	outbound := match.Or(match.AddrsOrSets(match.IP4Src, addresses, sets...), match.Addrs(match.IP6Src, addresses...))
+	b.addGuardRow(gateway, toLport, prioGuardException, inbound, actionUntracked)
+	b.addGuardRow(gateway, fromLport, prioGuardException, outbound, actionUntracked)
 }
 
 // addLoopGuard drops a guest's packets for a service's address that no listener has taken. On a routed

@@ -48,7 +48,7 @@ func (b *builder) addService() {
 	for _, gateway := range model.List(b.view, vpc, model.KindGateway) {
 		spec := gateway.Spec.(*model.GatewaySpec)
 		if gateway.Metadata.Name == s.Gateway {
-			b.addGuardExceptions(gateway, iputil.HostPrefix(s.Address))
+			b.addGuardExceptions(gateway, []netip.Prefix{iputil.HostPrefix(s.Address)})
 			b.addLoopGuard(gateway, s.Address)
 			b.addResumeRows(gateway, s)
 		} else if s.Tier == "" || spec.Type == model.GatewayPublic {

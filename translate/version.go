@@ -16,7 +16,7 @@ import (
 const KeyRowsVersion = nbdb.KeyPrefix + "rows-version"
 
 // rowsGeneration must increase with each release that translates the same specs into other rows.
-const rowsGeneration = 1
+const rowsGeneration = 2
 
 // schemaFeatures has each property of the northbound schema on which rows depend. A newer schema never loses one.
 var schemaFeatures = []func(schemaVersion string) bool{

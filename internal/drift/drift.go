@@ -301,9 +301,12 @@ func (d *detector) reportEdge(c plan.Comparison, from nbdb.Row, e nbdb.Edge, mis
 	}
 
 	f := rowFinding(api.DriftOrphan, from, fmt.Sprintf("column %s has an unexpected reference to %s", e.Column, target))
-	if missing {
+	switch {
+	case missing:
 		f.Kind = api.DriftMissing
 		f.Problem = fmt.Sprintf("column %s is missing %s", e.Column, target)
+	case e.IsValue():
+		f.Problem = fmt.Sprintf("column %s has the unexpected value %s", e.Column, diag.Truncate(target))
 	}
 	d.addFinding(f, affectsTraffic(e.TargetTable(), nil) || translate.IsMarkRow(target))
 }
@@ -324,7 +327,7 @@ func (d *detector) reportBlocked(c plan.Comparison) {
 
 // reportUnmanaged notes the unmanaged rows to which the scope's rows refer.
 func (d *detector) reportUnmanaged(ctx context.Context, c plan.Comparison) error {
-	isOwnTarget := func(e nbdb.Edge) bool { return c.Rows.Get(e.TargetTable(), e.Target) != nil }
+	isOwnTarget := func(e nbdb.Edge) bool { return e.IsValue() || c.Rows.Get(e.TargetTable(), e.Target) != nil }
 	var edges []nbdb.Edge
 	for _, table := range translate.Tables() {
 		for _, row := range c.Rows.Rows(table) {

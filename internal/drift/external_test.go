@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
@@ -87,6 +88,41 @@ func TestRepairRestoresTheRowsForFragmentedReplies(t *testing.T) {
 		f.True(f.repair(), command)
 		f.Equal(good, f.dumpOVN(), command)
 	}
+}
+
+// An address in this set passes the gateway's guard in both directions.
+func TestRepairRestoresTheSetOfFloatingIPs(t *testing.T) {
+	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
+	good := f.dumpOVN()
+
+	const set = "Address_Set <gateway/v/g/floating-ips>"
+	for command, finding := range map[string]string{
+		"add " + set + " addresses 10.0.0.0/8": "column addresses has the unexpected value 10.0.0.0/8",
+		"clear " + set + " addresses":          "column addresses is missing 203.0.113.",
+		"destroy " + set:                       "the row is missing",
+	} {
+		f.nbctl(command)
+		f.Contains(f.trafficDrift("v", "v"), finding, command)
+
+		f.True(f.repair(), command)
+		f.Equal(good, f.dumpOVN(), command)
+	}
+
+	// The apply of a gateway restores the set with the addresses of floating IPs that it does not name.
+	f.nbctl("destroy " + set)
+	f.NoError(f.apply(document("Gateway v/g", externalResources["Gateway v/g"])))
+	f.Equal(good, f.dumpOVN())
+}
+
+func TestRepairKeepsTheAddressOfANewFloatingIP(t *testing.T) {
+	f := newExternalFixture(t, sandbox.Options{NoNorthd: true})
+	f.nbctl("add Address_Set <gateway/v/g/floating-ips> addresses 203.0.113.99")
+
+	create := sync.OnceValue(func() error { return f.apply(document("FloatingIP v/new", "address: 203.0.113.99")) })
+	f.beforeEachCommit(func(txn.Transaction) error { return create() }).repair()
+
+	f.Contains(f.nbctl("get Address_Set <gateway/v/g/floating-ips> addresses"), "203.0.113.99")
+	f.Empty(f.findings())
 }
 
 func TestRepairOfOneVPCIgnoresItsNeighbors(t *testing.T) {

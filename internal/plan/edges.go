@@ -97,6 +97,9 @@ func findRowsWithOwnParent(edges map[nbdb.Edge]bool, owners map[string]*change) 
 
 // findRemover returns the resource whose repair removes a surplus edge, or nil if the edge stays.
 func (sp *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
+	if e.IsValue() {
+		return sp.findValueRemover(rows.owners[e.From])
+	}
 	if _, isManaged := translate.Managed()[e.Table][e.Column]; isManaged {
 		return nil // the column is compared as a whole, with its row
 	}
@@ -129,4 +132,15 @@ func (sp *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
 		return parentOwner // the edge leads into another VPC
 	}
 	return nil // the target is kept, and only its resource's translation could tell where it belongs
+}
+
+// findValueRemover is findRemover for a value in a row of setOwner, such as an address that no floating IP has.
+func (sp *scopePlanner) findValueRemover(setOwner *change) *change {
+	if setOwner == nil || sp.keepsUnreadableRuntime() {
+		return nil // a value has no label, so it may belong to the unreadable resource
+	}
+
+	// A concurrent plan may give the value to a new resource. Counting the users of the set's owner adds that precondition.
+	sp.before.Count(setOwner.id, model.IndexAll)
+	return setOwner
 }

@@ -36,16 +36,21 @@ func (sp *scopePlanner) findMembershipRemover(e nbdb.Edge, owners map[string]*ch
 	return groupOwner
 }
 
-// checkMembers ensures that a missing port group is restored with all its members, and that a port
+// collectsMembers reports whether other resources add the elements of a row, as to a port group.
+func collectsMembers(row nbdb.Row) bool {
+	return row.Table() == nbdb.PortGroupTable || row.IDs()[nbdb.KeyEdgeColumn] != ""
+}
+
+// checkMembers ensures that a missing port group or address set is restored with all its members, and that a port
 // group is deleted only if all its managed members leave it.
 func (k *rowChecker) checkMembers(ctx context.Context) error {
 	var members []nbdb.Edge
 	for _, row := range k.diff.Rows {
-		isSame := func(other nbdb.Row) bool { return other.ID() == row.UUID }
+		isSameGroup := func(other nbdb.Row) bool { return other.ID() == row.UUID && collectsMembers(other) }
 		switch {
-		case row.Table != nbdb.PortGroupTable:
-		case row.Op == txn.Insert && !k.sp.snap.Full() && slices.ContainsFunc(k.want[row.UUID].old.Rows, isSame):
-			// The group should already exist. Only a plan that compares all attachments restores its members.
+		case row.Table != nbdb.PortGroupTable && row.Table != nbdb.AddressSetTable:
+		case row.Op == txn.Insert && !k.sp.snap.Full() && slices.ContainsFunc(k.want[row.UUID].old.Rows, isSameGroup):
+			// The group should already exist. Only a plan that compares all resources restores its members.
 			return ErrNeedFull
 		case row.Op == txn.Delete:
 			members = append(members, nbdb.EdgesOf(k.sp.rows.Get(row.Table, row.UUID))...)

@@ -165,7 +165,9 @@ func (sp *scopePlanner) rowQueries() []nbdb.Query {
 	for _, c := range sp.affected {
 		for _, e := range slices.Concat(c.old.Edges, c.want.Edges) {
 			add(e.Table, e.From, []string{"external_ids"})
-			add(e.TargetTable(), e.Target, []string{"external_ids"})
+			if !e.IsValue() {
+				add(e.TargetTable(), e.Target, []string{"external_ids"})
+			}
 		}
 	}
 	for _, row := range sp.labeled {
@@ -216,7 +218,7 @@ func (sp *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query,
 	for i, q := range queries {
 		for column, targets := range q.Contains {
 			if len(results[i]) == 0 {
-				incomplete = append(incomplete, nbdb.Query{Table: q.Table, UUID: q.UUID, Columns: []string{column}})
+				incomplete = append(incomplete, nbdb.Query{Table: q.Table, UUID: q.UUID, Columns: []string{column, "external_ids"}})
 				continue
 			}
 			for _, target := range targets {

@@ -84,7 +84,10 @@ func (c *checker) compareRow(uuid string) (found findings) {
 	case kind == Rows && translate.Managed()[want.table] == nil:
 		found.add(kind, "the table of %s is not in translate.Tables", want)
 	default:
-		isCompared := func(column, key string) bool { return c.isManaged(want, column, key) && !holdsMemberMACs(want, column) }
+		isCompared := func(column, key string) bool {
+			hasEdges := holdsMemberMACs(want, column) || column == want.label(nbdb.KeyEdgeColumn) // see compareSets
+			return c.isManaged(want, column, key) && !hasEdges
+		}
 		for _, column := range c.differingColumns(have, want, isCompared) {
 			found.add(kind, "%s: %s is %v, want %v", want, column, have.get(column), want.get(column))
 		}
@@ -108,6 +111,12 @@ func (c *checker) compareSets(r *row) (found findings) {
 	for e := range c.forbiddenEdges[r.uuid] {
 		if _, ok := r.get(e.Column)[e.Target]; ok {
 			found.add(Membership, "%s: %s must not contain %s", r, e.Column, e.Target)
+		}
+	}
+	edgeColumn := r.label(nbdb.KeyEdgeColumn)
+	for element := range r.get(edgeColumn) {
+		if !want[edgeColumn][element] {
+			found.add(Membership, "%s: %s must not contain %s", r, edgeColumn, element)
 		}
 	}
 	for column, elements := range r.columns {

@@ -14,7 +14,7 @@ import (
 
 // measureFlows counts the OpenFlow flows on a hypervisor that has two ports of each tier.
 func (s *suite) measureFlows(b *testing.B) {
-	const localPorts, target = 2, 65_000
+	const localPorts, target = 2, 39_208
 	l, tiers := labtest.NewTestLab(b, lab.Options{Hypervisors: 1}), scale(10)
 	cost.OpenFixture(b, s.path, l.Sandbox()).Apply(buildGroupNetwork(tiers))
 	var plug, wait []string

@@ -29,7 +29,7 @@ type Managers struct {
 	Creator   string       `json:"creator,omitempty" doc:"Manager that created the resource. Default: the manager of the apply."`
 	ListedBy  []string     `json:"listedBy,omitempty" doc:"Up to 16 managers whose files list the resource. The prune of the last one deletes it. Default: none."`
 	Fields    []FieldOwner `json:"fields,omitempty" doc:"The fields that an apply would otherwise keep, and the managers whose files have set them. Default: none."`
-	Tentative bool         `json:"tentative,omitempty" doc:"If true, an apply without a manager name has created the resource, and no prune has listed it since. The prune of a named manager then takes the resource over. Default: false."`
+	Tentative bool         `json:"tentative,omitempty" default:"false" doc:"If true, an apply without a manager name has created the resource, and no prune has listed it since. The prune of a named manager then takes the resource over. Default: false."`
 }
 
 // CopyTo sets the Manager and Ownership of a resource. It does nothing if m is nil.

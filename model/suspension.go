@@ -36,6 +36,12 @@ func WithoutSuspension(r *Resource) *Resource {
 	return r.WithSpec(&spec)
 }
 
+// KeepSuspension returns the input r with the stored suspension, unless r has that field. stored may be nil.
+// An orchestrator has the role operator and repeats its PUT requests, which must not reconnect a suspended guest.
+func (r *Resource) KeepSuspension(stored *Resource) *Resource {
+	return r.keepOmittedIf(stored, func(f keptField) bool { return "spec."+f.name == SuspendedField })
+}
+
 // OnlySuspends reports whether an update suspends an attachment, and changes nothing else in its spec.
 func OnlySuspends(before, after *Resource) bool {
 	return before != nil && IsSuspended(after) && EqualSpecs(before, WithoutSuspension(after))

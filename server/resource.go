@@ -163,7 +163,7 @@ func (s *Server) putResource(c *requestContext, col collection) (*response, erro
 		if err := conditions.check(current); err != nil {
 			return nil, err
 		}
-		return r, nil
+		return r.KeepSuspension(current), nil
 	}})
 }
 

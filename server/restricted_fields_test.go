@@ -302,8 +302,8 @@ func TestEditorCannotEndASuspension(t *testing.T) {
 	f.requestAs("tenant", "POST", "/v1/apply", other).requireStatus(409)
 	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"interfaceID": "vm-1"}}`).requireStatus(200)
 	enabled := vmDocument(`, "interfaceID": "vm-1", "enabled": true`)
-	f.requestAs("tenant", "PUT", vmPath, enabled).requireRoleError("spec.suspended", auth.Operator)
 	for _, caller := range []string{"tenant", "root"} {
+		require.Equal(t, true, f.requestAs(caller, "PUT", vmPath, enabled).requireStatus(200).document().Spec["suspended"])
 		require.Contains(t, f.requestAs(caller, "POST", "/v1/apply", enabled).requireStatus(200).text, "stays disabled")
 		require.Equal(t, true, f.requestAs(caller, "GET", vmPath, "").document().Spec["suspended"])
 	}
@@ -323,6 +323,8 @@ func TestEditorCannotEndASuspension(t *testing.T) {
 
 	export := f.requestAs("tenant", "GET", "/v1/export?vpc=red", "").requireStatus(200).text
 	f.requestAs("tenant", "POST", "/v1/apply", export).requireStatus(200)
+	require.Nil(t, f.requestAs("operator", "PUT", vmPath, vmDocument(`, "suspended": false`)).requireStatus(200).document().Spec["suspended"])
+	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"suspended": true}}`).requireStatus(200)
 	f.requestAs("operator", "DELETE", vmPath, "").requireStatus(200)
 }
 

@@ -49,7 +49,7 @@ func (r *Reader) Drops(ctx context.Context, q api.TrafficFilter, after string) (
 
 	vpc := p.graph.Get(model.VPCID(q.VPC))
 	list := &api.DropList{
-		Answered:   len(answers.Values),
+		Answered:   p.countCurrent(maps.Keys(answers.Values)),
 		Unanswered: r.listUnanswered(p, answers.Failures, nil),
 		LogDenied:  vpc.Spec.(*model.VPCSpec).LogDenied,
 	}

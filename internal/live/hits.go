@@ -71,7 +71,7 @@ func (r *Reader) sumHits(p *placement, switches map[string]switchRules, answers 
 
 	report := &api.HitReport{
 		Rules:      listRules(p.graph, p.vpc),
-		Answered:   len(answers.Values),
+		Answered:   p.countCurrent(maps.Keys(answers.Values)),
 		Unanswered: r.listUnanswered(p, answers.Failures, gaps),
 		Stopped:    len(p.stopped),
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -203,6 +204,17 @@ func (r *Reader) addOtherAgents(ctx context.Context, p *placement) error {
 
 // isOther reports whether a chassis runs no guest that can send to the VPC, but has an agent.
 func (p *placement) isOther(chassis string) bool { return p.otherAgents[chassis] != "" }
+
+// countCurrent counts the chassis that run a guest which can send to the VPC. The old counters
+// of a former host must not hide that none of the present hosts has answered.
+func (p *placement) countCurrent(chassis iter.Seq[string]) (count int) {
+	for name := range chassis {
+		if !p.isOther(name) {
+			count++
+		}
+	}
+	return count
+}
 
 // listAllAgents returns the union of agents and otherAgents.
 func (p *placement) listAllAgents() map[string]string {

@@ -226,11 +226,17 @@ func (r *kindResource) plan(config, prior values) values {
 	return planned
 }
 
-// findRenamedTier returns the tier of a VPC's state that has the prefixes of a new tier, or nil. The new tier keeps its gateways.
+// findRenamedTier returns the tier of a VPC's state that has a prefix of a new tier, or nil. The new tier keeps its gateways.
 func findRenamedTier(prior, tier values) values {
+	cidrs, _ := tier["cidrs"].([]any)
+	isTakenOver := func(cidr any) bool {
+		return slices.ContainsFunc(cidrs, func(other any) bool { return isEqual(cidr, other) })
+	}
+
 	byName, _ := prior[mapKeyOf(model.KindTier)].(values)
-	for _, member := range byName {
-		if old, isObject := member.(values); isObject && isEqual(old["cidrs"], tier["cidrs"]) {
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		old, _ := byName[name].(values)
+		if oldCIDRs, _ := old["cidrs"].([]any); slices.ContainsFunc(oldCIDRs, isTakenOver) {
 			return old
 		}
 	}

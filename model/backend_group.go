@@ -115,10 +115,8 @@ func (v *Validator) joinsGroup(service, attachment *Resource) bool {
 
 	spec := service.Spec.(*LoadBalancerSpec)
 	old := v.Previous(attachment.ID())
-	if !spec.hasInGroup(old) {
-		return spec.hasInGroup(attachment)
-	}
-	return spec.hasInGroup(attachment) && old.Spec.(*AttachmentSpec).Tier != attachment.Spec.(*AttachmentSpec).Tier
+	staysInPlace := spec.hasInGroup(old) && !ChangesTier(old, attachment)
+	return spec.hasInGroup(attachment) && !staysInPlace
 }
 
 // findBackendCause returns the field of the input that can have made an attachment a backend of a service.
@@ -168,7 +166,7 @@ func (a *Allocator) FollowMembers(r *Resource) (*Resource, diag.Diagnostics) {
 		return r, nil
 	}
 
-	fixed := spec.HealthCheck.withoutSources(func(source ProbeSource) bool { return !slices.Contains(r.State.FixedSources, source) })
+	fixed := r.WithoutAllocatedSources().Spec.(*LoadBalancerSpec).HealthCheck
 	var diags diag.Diagnostics
 	spec.HealthCheck, diags = allocateProbeSources(a, r, fixed)
 	return r.WithSpec(&spec), diags

@@ -176,13 +176,11 @@ func (g *commitGroup) writeRecords(batch *store.Batch, changes []*change) {
 		switch {
 		case c.action == api.ActionDependent:
 			batch.AddDependent(c.after)
-			if g.planner.startsReservingMACs(c) {
-				// Give the tier a new version, so that concurrent attaches plan again. An attach without
-				// security groups must take its MAC out of the new set, which its plan has not seen.
-				batch.PutMetadata(c.before, c.after)
-			} else if model.HasNewBackendState(c.before, c.after) {
-				batch.PutMetadata(c.before, c.after) // the new rows follow from that state
-			} else if c.changesOnlyTentative() {
+
+			// A tier that gets its set of member MACs needs a new version, so that concurrent attaches plan again. An attach
+			// without security groups must take its MAC out of the new set, which its plan has not seen.
+			hasNewState := model.HasNewBackendState(c.before, c.after) || c.changesOnlyTentative()
+			if hasNewState || g.planner.startsReservingMACs(c) {
 				batch.PutMetadata(c.before, c.after)
 			}
 		case c.changesOnlyMetadata():

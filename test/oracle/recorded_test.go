@@ -29,7 +29,7 @@ const (
 func TestPredictionAgreesWithOracle(t *testing.T) {
 	seen := coverage{}
 	forEachEdit(t, 4, 40, func(e *edit) { e.checkPredictions(seen) })
-	seen.require(t, "denied by a rule", "loses its path", demandNotBlamed, demandRefused)
+	seen.require(t, "denied by a rule", "loses its path", demandNotBlamed, demandRefused, demandNotGuessed)
 }
 
 func TestHarmlessEditsKeepConnections(t *testing.T) {

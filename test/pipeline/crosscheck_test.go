@@ -232,11 +232,11 @@ func (s *cachedSource) FindNeighbor(ctx context.Context, exit *model.Resource, d
 	return s.source.FindNeighbor(ctx, exit, destination)
 }
 
-// Get returns nothing, because each query names its VPC.
 func (s *cachedSource) ListVPCs(ctx context.Context, set *model.Set) ([]string, error) {
 	return s.source.ListVPCs(ctx, set)
 }
 
+// Get returns nothing, because each query names its VPC.
 func (s *cachedSource) Get(context.Context, api.Filter) ([]api.Object, error) { return nil, nil }
 
 // ReadOptionalHealth returns nothing, because the sandbox has no chassis.

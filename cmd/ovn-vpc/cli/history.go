@@ -12,7 +12,7 @@ const historyLong = `Show the last 20 changes to a VPC, with their time, user, m
 The user is the name of the token, or the login name for direct database access.
 
 Each change creates a numbered revision. Changes to attachments and floating IPs
-are not recorded.
+are not recorded, except for the moves that are part of a revision.
 --show prints the specs of a revision in a form that "ovn-vpc apply" accepts.`
 
 const historyExample = `  # List the revisions of VPC "shop"

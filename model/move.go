@@ -74,6 +74,14 @@ func (m Move) Undo(r *Resource) *Resource {
 	return r.WithSpec(&spec)
 }
 
+// FitsItsTier reports whether the view has the tier of an attachment, and that tier has all of the attachment's addresses.
+func FitsItsTier(v View, attachment *Resource) bool {
+	spec := attachment.Spec.(*AttachmentSpec)
+	tier := v.Get(attachment.siblingID(KindTier, spec.Tier))
+	isOutside := func(addr netip.Addr) bool { return !tier.Spec.(*TierSpec).hasHostAddress(addr) }
+	return tier != nil && !slices.ContainsFunc(spec.Addresses, isOutside)
+}
+
 // ChangesTier reports whether a change gives an attachment another tier. Either resource may be nil, or of another kind.
 func ChangesTier(before, after *Resource) bool {
 	if before == nil || after == nil || after.Kind != KindAttachment {
@@ -169,18 +177,27 @@ func (r *Resource) WithoutDerivedIPv6(written, oldTier, tier *Resource) *Resourc
 // GainsIPv6 reports whether a change adds the first IPv6 prefix to an existing tier. Either resource may be nil, or of another kind.
 func GainsIPv6(before, after *Resource) bool { return LosesIPv6(after, before) }
 
-// WithFormerIPv6 undoes WithoutDerivedIPv6. It returns an attachment with the derived IPv6 address that it has released
-// earlier, if its tier has that address again, and nobody else holds it. Otherwise, and for other kinds, it returns r itself.
-func (r *Resource) WithFormerIPv6(v View, former []HeldValue) *Resource {
+// WithDerivedIPv6 undoes WithoutDerivedIPv6. It returns an attachment with the address that SLAAC forms in its tier, or else
+// with the derived address that it has released there. If there is no such free address, and for other kinds, it returns r itself.
+func (r *Resource) WithDerivedIPv6(v View, former []HeldValue) *Resource {
 	stored, isAttachment := r.Spec.(*AttachmentSpec)
 	if !isAttachment || len(stored.IPFamilies) > 0 || slices.ContainsFunc(stored.Addresses, netip.Addr.Is6) {
 		return r
 	}
 
 	tier := v.Get(r.siblingID(KindTier, stored.Tier))
+	var candidates []netip.Addr
+	if formed, usesSLAAC := tier.Spec.(*TierSpec).SLAACAddress(stored.MAC); usesSLAAC {
+		candidates = append(candidates, formed)
+	}
 	for _, value := range former {
-		addr, err := netip.ParseAddr(value.Address)
-		if err != nil || !stored.derivesIPv6(tier.Spec.(*TierSpec), addr) || len(v.Holders(addressClaim(tier.ID(), addr))) > 0 {
+		if addr, err := netip.ParseAddr(value.Address); err == nil {
+			candidates = append(candidates, addr)
+		}
+	}
+
+	for _, addr := range candidates {
+		if !stored.derivesIPv6(tier.Spec.(*TierSpec), addr) || len(v.Holders(addressClaim(tier.ID(), addr))) > 0 {
 			continue
 		}
 

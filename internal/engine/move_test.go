@@ -366,6 +366,39 @@ func TestAddingIPv6CanBeUndone(t *testing.T) {
 	}
 }
 
+func TestRemovingSLAACCanBeUndoneAfterANewGuest(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, leasingVPC()+leasingTier("ipv6Mode: slaac"))
+	f.applyProvisional(tier("app", "10.0.1.0/24"))
+	f.as("portal").apply(attachment("theirs", "app"))
+
+	require.NoError(t, f.tryUndo())
+	require.Len(t, f.attachment("theirs").Addresses, 2)
+	f.requireConsistent()
+}
+
+func TestRollbackKeepsAGuestThatFitsTheRevision(t *testing.T) {
+	t.Parallel()
+	first := leasingVPC() + tier("app", "10.0.1.0/24")
+	detours := map[string]string{
+		"tier": first + tier("temporary", "10.0.9.0/24") + attachment("vm", "temporary"),
+		"IPv6": leasingVPC() + leasingTier("") + attachment("vm", "app"),
+	}
+
+	f := newFixture(t, "")
+	for name, detour := range detours {
+		f.run(name, first, func(t *testing.T, f *fixture) {
+			require.NoError(t, f.tryPrune(detour))
+			require.NoError(t, f.tryPrune(first+attachment("vm", "app")+acl("unused")))
+			guest := f.attachment("vm")
+
+			require.NoError(t, errorOf(f.Rollback(f.ctx, "shop", api.RollbackOptions{To: 1}, api.WaitNone)))
+			require.Equal(t, guest, f.attachment("vm"))
+			f.requireConsistent()
+		})
+	}
+}
+
 func TestOnlyDerivedIPv6IsReleased(t *testing.T) {
 	t.Parallel()
 	onlyIPv4 := tier("app", "10.0.1.0/24")

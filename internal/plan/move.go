@@ -37,7 +37,7 @@ func (p *planner) addFollowers(puts []Mutation) (followers []Mutation) {
 		// The revert of that removal does not name the guests of an orchestrator either.
 		if model.GainsIPv6(c.before, c.after) {
 			for _, r := range model.Users(model.WithoutPreconditions(desired), m.ID) {
-				if restored := r.WithFormerIPv6(desired, p.snap.Former(r.ID())); restored != r {
+				if restored := r.WithDerivedIPv6(desired, p.snap.Former(r.ID())); restored != r {
 					follow(restored)
 				}
 			}

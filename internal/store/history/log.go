@@ -86,6 +86,13 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 		}
 	}
 
+	// A guest that is newer than the revision may have been moved back to a tier or a prefix that is newer too.
+	for _, r := range model.List(state, l.VPC, model.KindAttachment) {
+		if present := l.current.Get(r.ID()); r != present && !model.FitsItsTier(state, r) {
+			state.Put(present)
+		}
+	}
+
 	// Fit the old structure to the present Runtime resources. For example, a load balancer must not get back
 	// a backend that has been deleted since.
 	for _, r := range model.Structure(state, l.VPC) {
@@ -175,7 +182,12 @@ func (l *Log) undoEntry(state *model.Graph, entry api.HistoryEntry, previous []b
 		return err
 	}
 
-	for id, move := range l.listMoves(versions) {
+	moves := l.listMoves(versions)
+	if len(versions) > len(moves)+len(entry.Changes) {
+		return errors.New("its list of changes is incomplete")
+	}
+
+	for id, move := range moves {
 		if r := state.Get(id); r != nil {
 			state.Put(move.Undo(r))
 		}

@@ -173,6 +173,9 @@ func TestHitsOfAFormerSenderCount(t *testing.T) {
 	require.False(t, readRule(map[string]api.AgentHits{"hv1": idle}, map[string]string{"hv2": "no answer"}).IsCounted())
 	require.False(t, readRule(map[string]api.AgentHits{"hv2": idle}, nil).IsCounted(), "no chassis applies the rule")
 
+	onlyFormer := agentclient.Answers[api.AgentHits]{Values: map[string]api.AgentHits{"hv2": former}}
+	require.Zero(t, (&Reader{Now: time.Now}).sumHits(f.placement, indexRules(f.placement, f.rows), onlyFormer).Answered)
+
 	// The chassis has the rows from before a change, so the packet may belong to any rule.
 	for i := range former.Switches[0].Rows {
 		former.Switches[0].Rows[i].Priority = -1

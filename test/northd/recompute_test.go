@@ -79,7 +79,7 @@ func TestOnlyHarmfulChangesForceRecompute(t *testing.T) {
 		{"AttachWithRule", rule("tcp"), rule("udp") + guest, from2503To2509},
 		{"AttachWithRuleInOtherVPC", rule("tcp"), rule("udp") + inOtherVPC(guest), from2503To2509},
 		{"AttachWithLoggedRule", rule("tcp, log: true"), rule("tcp, log: true}, {protocol: udp, log: true") + guest, since2503},
-		{"AttachWithNewFloatingIP", "", inOtherVPC(assignedIP + guest), from2503To2509},
+		{"AttachWithNewFloatingIP", "", inOtherVPC(assignedIP + guest), false},
 		{"AttachWithNewGroup", document("SecurityGroup", "first", ""),
 			document("SecurityGroup", "first", "") + document("SecurityGroup", "x", "") + guest, from2503To2509},
 		{"AttachWithEmptyVPC", "", guest + "---\n" + fmt.Sprintf(vpcDocument, "empty"), since2503},

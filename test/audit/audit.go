@@ -66,7 +66,8 @@ func Check(path string) (*Report, error) {
 		graphs: map[string]*model.Graph{}, fragments: map[resourceKey]*fragment{}, readers: index[readKey, model.ID]{},
 		wantRows: index[string, *row]{}, wantEdges: index[string, *nbdb.Edge]{}, forbiddenEdges: index[string, *nbdb.Edge]{},
 		holders: index[addressKey, string]{}, routerPorts: index[scope, string]{}, externalSwitches: map[externalSwitch]bool{},
-		macs: newMACIndex(), standing: map[any]map[finding]Violation{},
+		floatingSets: map[string]string{},
+		macs:         newMACIndex(), standing: map[any]map[finding]Violation{},
 	}
 	if err := ReadLog(path, c.checkTransaction); err != nil {
 		return nil, err
@@ -95,6 +96,7 @@ type checker struct {
 	holders          index[addressKey, string] // UUIDs of ports
 	routerPorts      index[scope, string]
 	externalSwitches map[externalSwitch]bool
+	floatingSets     map[string]string // UUIDs, by the reference in a match, such as "$ovnvpc.shop._fip.internet"
 	macs             macIndex
 
 	standing map[any]map[finding]Violation // by subject

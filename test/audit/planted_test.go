@@ -124,8 +124,8 @@ func (d *database) externalPlants() []plant {
 	const forward = "record/PortForward/east/second"
 	guards := []any{[]any{"external_ids", "includes", pair(translate.KeyResource, "FloatingIP east/f")}}
 	return []plant{
-		{"public address in two VPCs", ops(update(nbdb.ACLTable, guards, object{"match": "ip4.dst == 192.0.2.20"})),
-			"192.0.2.20/32 of VPC west", kinds(audit.Public, audit.Rows)},
+		{"public address in two VPCs", ops(mutate(nbdb.AddressSetTable, named("ovnvpc.east._fip.g"), "addresses", "insert", setOf("192.0.2.20"))),
+			"192.0.2.20/32 of VPC west", kinds(audit.Public, audit.Membership)},
 		{"MAC of another gateway", ops(update(nbdb.LogicalRouterPortTable, named("east/gateway.g/gw"), object{"mac": "0e:5a:c0:00:02:14"})),
 			"0e:5a:c0:00:02:14 is used by", kinds(audit.MAC, audit.Rows)},
 		{"floating IP with the MAC of a gateway", ops(update(nbdb.NATTable, guards, object{"external_mac": "0e:5a:c0:00:02:14"})),

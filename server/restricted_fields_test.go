@@ -256,7 +256,7 @@ func TestApplyKeepsALimitThatTheSameManagerHasSet(t *testing.T) {
 	f := newTenancy(t)
 	f.requestAs("operator", "POST", "/v1/apply", vmDocument(`, "bandwidth": {"egress": "10Mbps"}`)).requireStatus(200)
 	for _, route := range []string{"/v1/apply", "/v1/apply?prune=true"} {
-		require.NotContains(t, f.requestAs("tenant", "POST", route, vmDocument("")).requireStatus(200).text, `"field"`)
+		require.NotContains(t, f.requestAs("tenant", "POST", route, vmDocument("")).requireStatus(200).text, `"field": "spec`)
 		require.Contains(t, f.requestAs("tenant", "GET", vmPath, "").document().Spec, "bandwidth")
 	}
 
@@ -303,7 +303,7 @@ func TestEditorCannotEndASuspension(t *testing.T) {
 	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"interfaceID": "vm-1"}}`).requireStatus(200)
 	enabled := vmDocument(`, "interfaceID": "vm-1", "enabled": true`)
 	for _, caller := range []string{"tenant", "root"} {
-		require.Equal(t, true, f.requestAs(caller, "PUT", vmPath, enabled).requireStatus(200).document().Spec["suspended"])
+		require.Contains(t, f.requestAs(caller, "PUT", vmPath, enabled).requireStatus(200).text, "stays disabled")
 		require.Contains(t, f.requestAs(caller, "POST", "/v1/apply", enabled).requireStatus(200).text, "stays disabled")
 		require.Equal(t, true, f.requestAs(caller, "GET", vmPath, "").document().Spec["suspended"])
 	}
@@ -323,7 +323,8 @@ func TestEditorCannotEndASuspension(t *testing.T) {
 
 	export := f.requestAs("tenant", "GET", "/v1/export?vpc=red", "").requireStatus(200).text
 	f.requestAs("tenant", "POST", "/v1/apply", export).requireStatus(200)
-	require.Nil(t, f.requestAs("operator", "PUT", vmPath, vmDocument(`, "suspended": false`)).requireStatus(200).document().Spec["suspended"])
+	f.requestAs("operator", "PUT", vmPath, vmDocument(`, "suspended": false`)).requireStatus(200)
+	require.NotContains(t, f.requestAs("operator", "GET", vmPath, "").document().Spec, "suspended")
 	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"suspended": true}}`).requireStatus(200)
 	f.requestAs("operator", "DELETE", vmPath, "").requireStatus(200)
 }

@@ -139,16 +139,19 @@ func TestAttachmentsMustNotPreventRollback(t *testing.T) {
 	const message = "it would prevent a rollback"
 	f := newFixture(t, shopWith("")+tier("app", "10.0.1.0/24", "dhcp: {enabled: false}")+attachment("old", "app"))
 	grown := dualStackVPC + tier("app", "10.0.1.0/24, 10.0.2.0/24, fd00::/64", "gatewayAddresses: [10.0.1.254]")
-	f.provisional().requireRejected(grown+attachment("new", "app"), message)
+	const fixedIPv6 = `addresses: [10.0.1.8, "fd00::8"]` // a rollback releases only derived addresses
+	f.provisional().requireRejected(grown+attachment("new", "app", fixedIPv6), message)
 	f.intercept(f.preempt(provisionally(grown)))
-	for _, fields := range []string{"", "addresses: [10.0.2.7]", "addresses: [10.0.1.1]"} {
+	for _, fields := range []string{"ipFamilies: [IPv4, IPv6]", fixedIPv6, "addresses: [10.0.2.7]", "addresses: [10.0.1.1]"} {
 		f.requireRejected(attachment("new", "app", fields), message)
 	}
-	f.requireRejected(attachment("old", "app"), message)
-	outcomes := f.editTogether(create(attachment("new", "app")), create(attachment("fixed", "app", "addresses: [10.0.1.7]")))
+	f.requireRejected(attachment("old", "app", fixedIPv6), message)
+	f.apply(attachment("old", "app"))
+	outcomes := f.editTogether(create(attachment("new", "app", fixedIPv6)), create(attachment("fixed", "app", "addresses: [10.0.1.7]")))
 	require.ErrorContains(t, outcomes[0].err, message)
 	require.NoError(t, outcomes[1].err)
 	f.rollBack(0)
+	require.Len(t, f.attachment("old").Addresses, 1)
 
 	f.applyProvisional(grown)
 	require.NoError(t, confirm(f))

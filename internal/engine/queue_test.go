@@ -130,7 +130,7 @@ func TestInvalidEditFailsAlone(t *testing.T) {
 		"nowhere":             create(attachment("bad", "nowhere")),
 		"Attachment shop/old": create(attachment("bad", "db", "addresses: [10.0.2.9]")),
 		"another tool":        create(attachment("bad", "db", "interfaceID: theirs")),
-		"spec.tier":           put(attachment("old", "app")),
+		"is outside":          put(attachment("old", "app", "addresses: [10.0.2.9]")),
 		"will not hold":       create(vpnGateway),
 		"returned Attachment": {ID: id("Attachment bad"), Change: put(attachment("other", "db")).Change},
 	} {

@@ -292,7 +292,7 @@ func sendRequests(m *cloudMeter) {
 	for _, path := range []string{
 		"/v1/resources?vpc=vpc-0", "/v1/reach?vpc=vpc-0&rules=true&omitProtocols=true",
 		"/v1/vpcs/vpc-0/trace-sample?from=outside&to=tier/web",
-		"/v1/vpcs", "/v1/drift/summary", "/v1/externalnetworks", "/v1/externalnetworks/public", "/v1/chassis", "/v1/capacity",
+		"/v1/vpcs", "/v1/drift/summary", "/v1/externalnetworks", "/v1/externalnetworks/public", "/v1/chassis", "/v1/capacity", "/v1/southbound",
 	} {
 		m.send(http.MethodGet, path, "")
 	}

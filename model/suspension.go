@@ -73,7 +73,8 @@ func CheckSuspension(desired View, before, after *Resource) diag.Diagnostics {
 	}
 
 	interfaceID := before.Spec.(*AttachmentSpec).InterfaceID
-	for _, id := range desired.Holders(PortClaim(interfaceID)) {
+	if holders := desired.Holders(PortClaim(interfaceID)); len(holders) > 0 {
+		id := holders[0]
 		if IsSuspended(desired.Get(id)) {
 			return nil
 		}

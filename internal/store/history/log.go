@@ -87,8 +87,10 @@ func (l *Log) StateAt(number int) (*model.Graph, error) {
 	}
 
 	// A guest that is newer than the revision may have been moved back to a tier or a prefix that is newer too.
-	for _, r := range model.List(state, l.VPC, model.KindAttachment) {
-		if present := l.current.Get(r.ID()); r != present && !model.FitsItsTier(state, r) {
+	for _, r := range state.InScope(l.VPC) {
+		present := l.current.Get(r.ID())
+		isMoved := r.Kind.Lifecycle() == model.Runtime && r != present
+		if isMoved && !model.FitsItsTier(state, r) {
 			state.Put(present)
 		}
 	}

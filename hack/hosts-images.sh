@@ -10,7 +10,7 @@ mirror=${2:-http://deb.debian.org/debian}
 
 host_packages=systemd-sysv,dbus,ifupdown,iproute2,iputils-ping,procps,curl,openssh-client,openssh-server,sudo,dnsmasq-base
 mirrored_packages='ansible-core python3-apt openssl nftables ethtool logrotate ovn-central ovn-host openvswitch-switch uuid-runtime'
-mirrored_packages+=' libvirt-daemon-system libvirt-clients qemu-system-x86 qemu-utils virt-install xorriso podman busybox-static'
+mirrored_packages+=' libjemalloc2 libvirt-daemon-system libvirt-clients qemu-system-x86 qemu-utils virt-install xorriso podman busybox-static'
 guest_packages=systemd-sysv,udev,dbus,iproute2,iputils-ping,openssh-server,cloud-init,netplan.io,e2fsprogs,linux-sysctl-defaults
 guest_packages+=,systemd-resolved,linux-image-amd64,tiny-initramfs,grub-pc-bin
 

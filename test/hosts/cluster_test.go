@@ -87,6 +87,7 @@ func (d *deployment) install(t *testing.T) {
 	for _, node := range d.centralNodes() {
 		assert.Contains(t, node.Run(t, printCluster("nb")), "Election timer: 10000")
 		assert.Contains(t, node.Run(t, printCluster("sb")), "Election timer: 16000")
+		assertUsesJemalloc(t, node)
 		for _, ca := range []string{"central-ca", "hypervisor-ca"} {
 			key := d.control.Run(t, "sed -n 3p cloud/secrets/"+ca+"-key.pem")
 			assert.Empty(t, node.Run(t, "grep -rlF '"+key+"' /etc /root /tmp /var/lib/ovn || [ $? = 1 ]"))

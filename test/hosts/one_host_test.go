@@ -109,6 +109,7 @@ func (o *oneHost) install(t *testing.T) {
 	assertNoWarning(t, o.Follow(t, "one-host.md", "Install"))
 	assert.Equal(t, o.host.Run(t, "cat packaging/ovn/version"), o.host.Run(t, printOVNVersion))
 	assertNoWarning(t, o.Follow(t, "one-host.md", "Create the VPC"))
+	assertUsesJemalloc(t, o.host)
 }
 
 // startVM does not wait for the guest, which boots during the next steps.

@@ -143,3 +143,12 @@ func addOVNSource(dir, suffix string) string {
 		echo 'deb [trusted=yes] file:/srv/newer ./' >/etc/apt/sources.list.d/newer.list
 		apt-get update`, dir, suffix)
 }
+
+// assertUsesJemalloc checks which of OVN's running daemons have loaded that library. The host must have both roles.
+func assertUsesJemalloc(t *testing.T, host *hosts.Host) {
+	t.Helper()
+	for daemon, want := range map[string]bool{"ovn-northd": true, "ovn-controller": true, "ovnnb_db": false, "ovnsb_db": false} {
+		mappings := host.Run(t, "cat /proc/$(cat /run/ovn/"+daemon+".pid)/maps")
+		assert.Equal(t, want, strings.Contains(mappings, "libjemalloc"), "%s on %s", daemon, host.Name)
+	}
+}

@@ -144,6 +144,8 @@ func (o *oldCluster) upgradeToFixedOVN(t *testing.T) {
 	o.assertOVN(t, o.control.Run(t, "cat packaging/ovn/version"))
 	assert.Regexp(t, `ok +security-fixes +3 of 3 chassis`, o.hv1.Wait(t, "ovn-vpc doctor"))
 
+	assertUsesJemalloc(t, o.hv1)
+
 	// The length of a restart varies with the load of the machine. The margin is three seconds.
 	for address, count := range lost {
 		t.Logf("%s: lost %d packets, and %d in the upgrade by the old commit", address, count, o.lostBefore[address])

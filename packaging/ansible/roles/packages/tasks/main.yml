@@ -18,7 +18,7 @@
 # OVN's packages have rules for logrotate, but do not depend on it.
 - name: Install Open vSwitch and the tools
   ansible.builtin.apt:
-    name: "{{ ovn_vpc_ovn_packages | reject('match', 'ovn-') | list + ['nftables', 'ethtool', 'curl', 'logrotate'] }}"
+    name: "{{ ovn_vpc_ovn_packages | reject('match', 'ovn-') | list + ['nftables', 'ethtool', 'curl', 'logrotate', 'libjemalloc2'] }}"
     install_recommends: false
     # A new image can have package lists that are recent but empty, so there is no cache_valid_time.
     update_cache: true
@@ -35,6 +35,9 @@
     state: "{{ 'present' if ovn_vpc_keeps_ovn else 'latest' }}"
     install_recommends: false
     policy_rc_d: 101
+
+- name: Choose the allocator of OVN's daemons
+  ansible.builtin.import_tasks: allocator.yml
 
 # A host with this file keeps its version of OVN. If the file came before the installation,
 # a run that failed in between could leave Debian's plain OVN in place.

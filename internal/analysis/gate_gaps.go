@@ -81,7 +81,7 @@ func CheckGaps(ctx context.Context, c Change, recorded *api.ConnectionList) diag
 	}
 
 	var found diag.Diagnostics
-	for _, e := range c.listEdits() {
+	for _, e := range c.addBackendEdits(c.listEdits()) {
 		if i := slices.IndexFunc(gaps, func(g gap) bool { return !g.isSparedBy(e, g.tiers) }); i >= 0 {
 			found = append(found, c.refuseEdit(e, gaps[i]))
 		}
@@ -175,6 +175,24 @@ func (c Change) listEdits() (edits []edit) {
 	return edits
 }
 
+// addBackendEdits adds an edit for each load balancer whose backends change through the edit of an attachment,
+// for example because the guest joins a backend group.
+func (c Change) addBackendEdits(edits []edit) []edit {
+	if !slices.ContainsFunc(edits, func(e edit) bool { return e.id.Kind == model.KindAttachment }) {
+		return edits
+	}
+
+	for _, r := range model.List(c.Before, c.VPC, model.KindLoadBalancer) {
+		if c.changesSpec(r.ID()) { // it has an edit of its own
+			continue
+		}
+		if e := (edit{id: r.ID(), before: r, after: c.After.Get(r.ID()), fields: []string{"backends"}}); len(c.listAffectedBackends(e)) > 0 {
+			edits = append(edits, e)
+		}
+	}
+	return edits
+}
+
 // listChangedFields returns the sorted fields in which the specs of two resources differ. Either resource may be nil.
 func listChangedFields(before, after *model.Resource) []string {
 	encode := func(r *model.Resource) (fields map[string]json.RawMessage) {
@@ -222,11 +240,12 @@ func (c Change) sparesRoutedTraffic(e edit, tiers []string) bool {
 	case model.KindSecurityGroup: // the first group turns on source validation
 		return e.changesOnly("rules", "defaults") && model.HasSecurityGroups(c.Before, c.VPC)
 	case model.KindLoadBalancer:
-		return e.isUpdate() && e.changesOnly("backends", "backendGroup") && c.keepsBackends(tiers)
+		return e.isUpdate() && e.changesOnly("backends", "backendGroup") &&
+			!slices.ContainsFunc(c.listAffectedBackends(e), func(b model.Backend) bool { return slices.Contains(tiers, b.Attachment.Tier) })
 	case model.KindTier:
 		return e.isListedIn(tierFields) && c.sparesRoutesOfTiers(e, tiers)
 	case model.KindAttachment:
-		return e.isListedIn(tierFields) && c.sparesGuestsOfTiers(e, tiers) && c.keepsBackends(tiers)
+		return e.isListedIn(tierFields) && c.sparesGuestsOfTiers(e, tiers)
 	}
 	return false
 }
@@ -298,25 +317,15 @@ func isStateless(v model.View, tier *model.Resource) bool {
 	return acl != nil && acl.Stateless
 }
 
-// keepsBackends reports whether each load balancer with a backend in one of the tiers keeps all of its backends, and gains none.
-// The edit of an attachment can change them too, for example if the guest joins a backend group.
-func (c Change) keepsBackends(tiers []string) bool {
-	isInTiers := func(b model.Backend) bool { return slices.Contains(tiers, b.Attachment.Tier) }
-	hasSameAddress := func(a, b model.Backend) bool { return a.Address == b.Address }
-
-	for _, r := range model.List(c.Before, c.VPC, model.KindLoadBalancer) {
-		current := c.After.Get(r.ID())
-		if current == nil { // the deletion is refused as an edit of its own
-			continue
-		}
-
-		before := model.ServiceOf(c.Before, r).EnabledBackends()
-		after := model.ServiceOf(c.After, current).EnabledBackends()
-		if slices.ContainsFunc(slices.Concat(before, after), isInTiers) && !slices.EqualFunc(before, after, hasSameAddress) {
-			return false
-		}
+// listAffectedBackends returns all backends of a load balancer, before and after its update, unless they stay the same.
+// One backend more or less can move the connections of every other.
+func (c Change) listAffectedBackends(e edit) []model.Backend {
+	before := model.ServiceOf(c.Before, e.before).EnabledBackends()
+	after := model.ServiceOf(c.After, e.after).EnabledBackends()
+	if slices.EqualFunc(before, after, func(a, b model.Backend) bool { return a.Address == b.Address }) {
+		return nil
 	}
-	return true
+	return slices.Concat(before, after)
 }
 
 // checkStatelessRules returns an error for the traffic of stateless tiers that a change closes, unless its other end records it.

@@ -177,6 +177,17 @@ func TestCheckGapsFollowsBackendGroups(t *testing.T) {
 	}
 }
 
+func TestCheckGapsBlamesTheLoadBalancerForItsBackends(t *testing.T) {
+	pool := slices.Concat(gapSetups["stateless"], enable("LoadBalancer"), []string{"[app-1]", "[log-1], backendGroup: first"})
+	specs := strings.NewReplacer(pool...).Replace(gapSpecs)
+	joinAndAttach := append(enable("Attachment v/log-3"), "v/app-1: ", "v/app-1: securityGroups: [first], ")
+	before := loadGapSpecs(t, specs)
+	after := loadGapSpecs(t, strings.NewReplacer(joinAndAttach...).Replace(specs))
+
+	problems := checkGaps(t, before, after, listIDs(before, after))
+	require.Regexp(t, `^LoadBalancer v/lb: .*changing backends can affect [^\n]*\n$`, problems)
+}
+
 // The gaps leave these edits to the recorded connections.
 func TestPredictDenialsFollowsTheEditOfAGuest(t *testing.T) {
 	pool := append(enable("SecurityGroup"), "#LoadBalancer", "LoadBalancer", "[app-1]", "[app-1], backendGroup: first")

@@ -48,7 +48,8 @@ func (o *OVN) findLastLink(got Verdict) (exit *routerPort, receiver *switchPort)
 }
 
 // isDroppedByReceiver reports whether Walk drops a packet at the port of its receiver. OVN drops an opening packet
-// earlier, by a copy of the receiver's rules. In a summary, that looks like a drop by the sender's rules.
+// earlier, by a copy of the receiver's rules. Those run before the sender's rules, so no trace shows the verdict of the latter.
+// The result only selects the next trace. It is needed only for a substitute source; see OVN.
 func (o *OVN) isDroppedByReceiver(p match.Packet) bool {
 	v, err := o.Network.Walk(WalkOptions{Port: p.Inport}, p)
 	return err == nil && v.Outcome == api.OutcomeDropped && v.lastPort != ""

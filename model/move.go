@@ -24,12 +24,43 @@ type Placement struct {
 	Tier       string       `json:"tier"`
 	Addresses  []netip.Addr `json:"addresses"`
 	IPFamilies []IPFamily   `json:"ipFamilies,omitempty"`
+	// Filter is nil if the placement goes with any filter. See FindMove.
+	Filter *GuestFilter `json:"filter,omitempty"`
 }
 
-func (s *AttachmentSpec) placement() Placement { return Placement{s.Tier, s.Addresses, s.IPFamilies} }
+func (s *AttachmentSpec) placement() Placement {
+	return Placement{Tier: s.Tier, Addresses: s.Addresses, IPFamilies: s.IPFamilies}
+}
 
-func (p Placement) equal(other Placement) bool {
-	return p.Tier == other.Tier && slices.Equal(p.Addresses, other.Addresses) && slices.Equal(p.IPFamilies, other.IPFamilies)
+// matches reports whether an attachment has the placement.
+func (p Placement) matches(s *AttachmentSpec) bool {
+	if p.Filter != nil && !p.Filter.equal(s.filter()) {
+		return false
+	}
+	return p.Tier == s.Tier && slices.Equal(p.Addresses, s.Addresses) && slices.Equal(p.IPFamilies, s.IPFamilies)
+}
+
+// GuestFilter has the fields of an attachment that decide which packets pass, together with the ACL of its tier.
+// It lacks Suspended, which no rollback may reset.
+type GuestFilter struct {
+	SecurityGroups   []string         `json:"securityGroups,omitempty"`
+	AllowedAddresses []AllowedAddress `json:"allowedAddresses,omitempty"`
+	PortSecurity     bool             `json:"portSecurity"`
+	Enabled          bool             `json:"enabled"`
+}
+
+func (s *AttachmentSpec) filter() GuestFilter {
+	return GuestFilter{
+		SecurityGroups:   s.SecurityGroups,
+		AllowedAddresses: s.AllowedAddresses,
+		PortSecurity:     s.HasPortSecurity(),
+		Enabled:          s.Enabled == nil || *s.Enabled,
+	}
+}
+
+func (f GuestFilter) equal(other GuestFilter) bool {
+	hasSameLists := slices.Equal(f.SecurityGroups, other.SecurityGroups) && slices.Equal(f.AllowedAddresses, other.AllowedAddresses)
+	return hasSameLists && f.PortSecurity == other.PortSecurity && f.Enabled == other.Enabled
 }
 
 // Move is a change of an attachment's Placement. A revision stores it as JSON, so that a rollback can undo it.
@@ -50,9 +81,19 @@ func FindMove(id ID, before, after View) (Move, bool) {
 		return Move{}, false
 	}
 
-	move := Move{From: old.Spec.(*AttachmentSpec).placement(), To: r.Spec.(*AttachmentSpec).placement()}
-	if move.From.equal(move.To) {
+	from := old.Spec.(*AttachmentSpec)
+	to := r.Spec.(*AttachmentSpec)
+	move := Move{From: from.placement(), To: to.placement()}
+	if move.From.matches(to) {
 		return Move{}, false
+	}
+
+	// Suppose that a guest moves from an open tier to a closed one, and then needs no security group. It must not
+	// return without the group. So the undo restores the filter, and leaves the guest alone if the filter changes again.
+	// The guest of a renamed tier stays in its subnet, so a later change of its filter need not prevent the undo.
+	if LeavesAddresses(old, r) || !from.filter().equal(to.filter()) {
+		move.From.Filter = new(from.filter())
+		move.To.Filter = new(to.filter())
 	}
 
 	tier := r.siblingID(KindTier, move.To.Tier)
@@ -60,10 +101,10 @@ func FindMove(id ID, before, after View) (Move, bool) {
 	return move, ChangesTier(old, r) || changesIPv6
 }
 
-// Undo returns an attachment with its placement from before the move. It returns r itself if r is nil, or is not where the
+// Undo returns an attachment with its placement from before the move. It returns r itself if r is nil, or is not as the
 // move has left it. The zero Move thus undoes nothing.
 func (m Move) Undo(r *Resource) *Resource {
-	if r == nil || r.Kind != KindAttachment || !r.Spec.(*AttachmentSpec).placement().equal(m.To) {
+	if r == nil || r.Kind != KindAttachment || !m.To.matches(r.Spec.(*AttachmentSpec)) {
 		return r
 	}
 
@@ -71,6 +112,12 @@ func (m Move) Undo(r *Resource) *Resource {
 	spec.Tier = m.From.Tier
 	spec.Addresses = m.From.Addresses
 	spec.IPFamilies = m.From.IPFamilies
+	if filter := m.From.Filter; filter != nil {
+		spec.SecurityGroups = filter.SecurityGroups
+		spec.AllowedAddresses = filter.AllowedAddresses
+		spec.PortSecurity = new(filter.PortSecurity)
+		spec.Enabled = new(filter.Enabled)
+	}
 	return r.WithSpec(&spec)
 }
 

@@ -283,6 +283,69 @@ func TestRollbackLeavesGuestThatHasMovedAgain(t *testing.T) {
 	require.Equal(t, "back", f.attachment("vm").Tier)
 }
 
+func TestRollbackRestoresTheFilterOfAMovedGuest(t *testing.T) {
+	t.Parallel()
+	network := shopWith("") + securityGroup("http", "protocol: tcp, ports: [80]") + securityGroup("any", "protocol: tcp")
+	front := openTier("front", "10.0.1.0/24")
+	closed := front + tier("closed", "10.0.3.0/24")
+	cases := map[string]struct{ before, tiers, after string }{
+		"no group":        {"securityGroups: [http]", closed, ""},
+		"other group":     {"securityGroups: [http]", closed, "securityGroups: [any]"},
+		"new group":       {"securityGroups: [http]", closed + securityGroup("new", "protocol: tcp"), "securityGroups: [new]"},
+		"port security":   {"", closed, "portSecurity: false"},
+		"allowed address": {"", closed, "allowedAddresses: [192.0.2.0/24]"},
+		"enabled":         {"enabled: false", closed, ""},
+		"renamed tier":    {"securityGroups: [http]", tier("closed", "10.0.1.0/24"), ""},
+	}
+
+	f := newFixture(t, "")
+	for name, c := range cases {
+		f.run(name, network+front+attachment("vm", "front", c.before), func(t *testing.T, f *fixture) {
+			first := f.encodeSpecs()
+			change := network + c.tiers + attachment("vm", "closed", c.after)
+
+			require.NoError(t, f.tryPrune(change))
+			require.NoError(t, f.tryUndo())
+			require.Equal(t, first, f.encodeSpecs())
+
+			result, err := f.provisional().Apply(f.ctx, load(change), true, api.WaitNone)
+			require.NoError(t, err)
+			rollBackAsServer(f, result.Unconfirmed[0])
+			require.Equal(t, first, f.encodeSpecs())
+			f.requireConsistent()
+		})
+	}
+}
+
+func TestRollbackLeavesGuestWhoseFilterHasChangedSince(t *testing.T) {
+	t.Parallel()
+	const inGroup = "securityGroups: [http]"
+	network := shopWith("") + securityGroup("http", "protocol: tcp, ports: [80]")
+	stored := network + openTier("front", "10.0.1.0/24") + tier("closed", "10.0.3.0/24") + attachment("vm", "front", inGroup)
+	move := acl("unused") + attachment("vm", "closed", inGroup)
+
+	f := newFixture(t, "")
+	f.run("manual", stored, func(t *testing.T, f *fixture) {
+		f.apply(move)
+		f.apply(attachment("vm", "closed"))
+		require.NoError(t, f.tryUndo())
+		require.Equal(t, "closed", f.attachment("vm").Tier)
+	})
+	f.run("unconfirmed", stored, func(_ *testing.T, f *fixture) {
+		f.applyProvisional(move)
+		f.requireRejected(attachment("vm", "closed"), "could no longer restore")
+	})
+
+	// The guest of a renamed tier has not left its subnet, so it keeps a later change like any other guest.
+	f.run("renamed tier", stored, func(t *testing.T, f *fixture) {
+		require.NoError(t, f.tryPrune(network+openTier("new", "10.0.1.0/24")+attachment("vm", "new", inGroup)))
+		f.apply(attachment("vm", "new"))
+		require.NoError(t, f.tryUndo())
+		require.Equal(t, "front", f.attachment("vm").Tier)
+		require.Empty(t, f.attachment("vm").SecurityGroups)
+	})
+}
+
 func TestRenamedTierKeepsItsAddresses(t *testing.T) {
 	t.Parallel()
 	files := func(name, other, cidr string) string {

@@ -337,10 +337,10 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, target rollba
 			reject("a rollback could change the host routes that it configures")
 		}
 
-		// A rollback moves a guest back only from where the change has left it. It would delete any other guest of a new tier.
+		// A rollback moves a guest back only if it is as the change has left it. It would delete any other guest of a new tier.
 		move := target.moves[c.id]
 		if move.Undo(c.before) != c.before && move.Undo(c.after) == c.after {
-			reject("a rollback could no longer restore its tier and addresses")
+			reject("a rollback could no longer restore its tier, addresses and security groups")
 			continue
 		}
 

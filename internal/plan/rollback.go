@@ -15,7 +15,7 @@ type rollbackTarget struct {
 	moves map[model.ID]model.Move
 }
 
-// predictRollback returns a written Runtime resource with the tier and addresses that the rollback would give it.
+// predictRollback returns a written Runtime resource as the rollback would leave it, apart from its deletions.
 func (sp *scopePlanner) predictRollback(target rollbackTarget, r *model.Resource) *model.Resource {
 	r = target.moves[r.ID()].Undo(r)
 	for _, ref := range r.Refs() {

@@ -160,12 +160,13 @@ func (s *LoadBalancerSpec) checkBackendCount(v *Validator, r *Resource) bool {
 // spec does not tell those from allocated addresses, so State.FixedSources lists them.
 
 // FollowMembers returns a load balancer that the operation does not write, with the probe sources that its backends need now.
+// Without a health check, and for other kinds, it returns r itself.
 func (a *Allocator) FollowMembers(r *Resource) (*Resource, diag.Diagnostics) {
-	spec := *r.Spec.(*LoadBalancerSpec)
-	if spec.HealthCheck == nil {
+	if !hasHealthCheck(r) {
 		return r, nil
 	}
 
+	spec := *r.Spec.(*LoadBalancerSpec)
 	fixed := r.WithoutAllocatedSources().Spec.(*LoadBalancerSpec).HealthCheck
 	var diags diag.Diagnostics
 	spec.HealthCheck, diags = allocateProbeSources(a, r, fixed)
@@ -199,16 +200,23 @@ func (a *Allocator) recordFixedSources(r, written *Resource) *Resource {
 
 // withoutUnusedSources returns an earlier version of a load balancer without the allocated sources of the tiers that the
 // members of its group have left since. Those addresses may have gone to guests. current is the present version, or nil.
+//
+// It also drops a source that has followed a backend into the new part of an enlarged tier.
 func withoutUnusedSources(v View, r, current *Resource) *Resource {
-	if !HasBackendGroup(r) || r.Spec.(*LoadBalancerSpec).HealthCheck == nil {
+	if !hasHealthCheck(r) {
 		return r
 	}
 
 	service := ServiceOf(v, r)
 	spec := *r.Spec.(*LoadBalancerSpec)
 	spec.HealthCheck = spec.HealthCheck.withoutSources(func(source ProbeSource) bool {
+		tier := v.Get(r.siblingID(KindTier, source.Tier))
+		if tier != nil && !tier.Spec.(*TierSpec).hasHostAddress(source.Address) {
+			return true
+		}
+
 		isStillHeld := current != nil && slices.Contains(current.Spec.(*LoadBalancerSpec).HealthCheck.listSources(), source)
-		return !service.hasBackendIn(source.Tier) && !isStillHeld
+		return HasBackendGroup(r) && !service.hasBackendIn(source.Tier) && !isStillHeld
 	})
 	return r.WithSpec(&spec)
 }

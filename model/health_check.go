@@ -66,6 +66,12 @@ func (h *HealthCheck) Source(tier string) netip.Addr {
 	return netip.Addr{}
 }
 
+// hasHealthCheck reports whether a resource is a load balancer with a health check.
+func hasHealthCheck(r *Resource) bool {
+	spec, isBalancer := r.Spec.(*LoadBalancerSpec)
+	return isBalancer && spec.HealthCheck != nil
+}
+
 // listSources returns Sources, or nil if h is nil.
 func (h *HealthCheck) listSources() []ProbeSource {
 	if h == nil {

@@ -111,6 +111,54 @@ func TestRollbackKeepsTheMembersOfABackendGroup(t *testing.T) {
 	f.requireConsistent()
 }
 
+func TestGuestsLeaveAnAddressForTheProbesOfARollback(t *testing.T) {
+	t.Parallel()
+	const noAddress = "it would prevent a rollback: LoadBalancer shop/lb needs an address, but Tier shop/small has no free address left"
+
+	// The tier "small" has five addresses for guests and probes.
+	network := shopWith("") + openTier("front", "10.0.1.0/24") + openTier("small", "10.0.2.0/29") +
+		securityGroup("pool", "protocol: tcp") + attachment("vm", "front") + attachments("n", "small", 3)
+	backends := "backends: [vm], backendGroup: pool"
+	stored := network + internalBalancer("lb", "front", backends, "healthCheck: {}")
+	unchecked := internalBalancer("lb", "front", backends)
+	cases := map[string]struct{ first, second string }{
+		"member last":   {attachment("other", "small"), member("new", "small", "pool")},
+		"member first":  {member("new", "small", "pool"), attachment("other", "small")},
+		"moved backend": {attachment("other", "small"), attachment("vm", "small")},
+	}
+
+	f := newFixture(t, "")
+	for name, c := range cases {
+		f.run(name, stored, func(_ *testing.T, f *fixture) {
+			u := f.applyProvisional(unchecked)
+			f.apply(c.first)
+			f.requireRejected(c.second, noAddress)
+			rollBackAsServer(f, *u)
+			f.requireConsistent()
+		})
+	}
+	f.run("same change", stored, func(_ *testing.T, f *fixture) {
+		f.provisional().requireRejected(unchecked+attachment("other", "small")+member("new", "small", "pool"), noAddress)
+	})
+
+	// The probes get an address in the new part of the tier, which the rollback removes.
+	f.run("enlarged tier", stored, func(t *testing.T, f *fixture) {
+		u := f.applyProvisional(tier("small", "10.0.2.0/24", "acl: default-allow, reserved: [10.0.2.2-10.0.2.7]"))
+		var free []string
+		for _, last := range []string{"2", "3", "4", "5", "6"} {
+			if address := "10.0.2." + last; !strings.Contains(f.encodeSpecs(), `"`+address+`"`) {
+				free = append(free, address)
+			}
+		}
+		f.apply(attachment("new", "small", "securityGroups: [pool], addresses: ["+free[0]+"]"))
+		f.requireRejected(attachment("other", "small", "addresses: ["+free[1]+"]"), noAddress)
+
+		rollBackAsServer(f, *u)
+		require.Equal(t, free[1], f.listSources("lb")[1].Address.String())
+		f.requireConsistent()
+	})
+}
+
 func TestBackendMustFitARollback(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, shop+poolNetwork+poolBalancer)

@@ -20,15 +20,7 @@ func (p *planner) allocateValues(ctx context.Context) error {
 		}
 	}
 
-	allocator := model.Allocator{
-		Previous:      p.snap.Graph.Get,
-		Former:        p.snap.Former,
-		FormerOfKind:  p.listFormerOfKind,
-		Released:      p.indexReleased(puts),
-		IsQuarantined: func(r *model.Resource, c model.Claim) bool { return p.authorizeReuse(r, c).HasErrors() },
-		Held:          p.snap.ClaimRows(),
-		Salt:          p.request.Salt,
-	}
+	allocator := p.newAllocator(puts)
 	spansVPCs := countVPCs(p.sortedScopes()) > 1
 	done := 0
 	for _, kind := range model.Kinds() { // a kind can use the allocated values of earlier kinds
@@ -54,8 +46,21 @@ func (p *planner) allocateValues(ctx context.Context) error {
 	for _, m := range puts {
 		p.inputs = append(p.inputs, p.changes[m.ID].after)
 	}
-	p.followMembers(&allocator)
+	p.followMembers(allocator)
 	return nil
+}
+
+// newAllocator returns an allocator for the written resources. The caller sets its View.
+func (p *planner) newAllocator(puts []Mutation) *model.Allocator {
+	return &model.Allocator{
+		Previous:      p.snap.Graph.Get,
+		Former:        p.snap.Former,
+		FormerOfKind:  p.listFormerOfKind,
+		Released:      p.indexReleased(puts),
+		IsQuarantined: func(r *model.Resource, c model.Claim) bool { return p.authorizeReuse(r, c).HasErrors() },
+		Held:          p.snap.ClaimRows(),
+		Salt:          p.request.Salt,
+	}
 }
 
 // followMembers updates the load balancers whose backend groups the request changes, unless it writes them itself. They

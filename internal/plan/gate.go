@@ -325,6 +325,7 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, target rollba
 		return sp.snap.Graph.Get(id)
 	}
 
+	var survivors []*change
 	for _, c := range sp.affected {
 		if !c.modified || c.after == nil || c.id.Kind.Lifecycle() != model.Runtime {
 			continue
@@ -363,6 +364,7 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, target rollba
 
 		// What survives the rollback must be valid in the old structure.
 		previous.Put(survivor)
+		survivors = append(survivors, c)
 		validator := model.NewValidator([]*model.Resource{survivor}, getReplaced)
 		resources := append(model.ListTrafficUsers(previous, survivor), survivor)
 		found, err := validator.Validate(ctx, sp.reads.View(previous), resources)
@@ -373,7 +375,35 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, target rollba
 			reject("it would prevent a rollback: " + d.Problem)
 		}
 	}
+
+	sp.checkAllocationInRollback(previous, survivors, pending)
 	return nil
+}
+
+// checkAllocationInRollback rejects written Runtime resources that leave too few addresses for the old structure.
+// previous is the state after the rollback, with these resources.
+//
+// Suppose that a pending change has removed a health check, and that a backend then joins in another tier. The
+// rollback must allocate a source for the probes in that tier, so no guest may take the tier's last address.
+func (sp *scopePlanner) checkAllocationInRollback(previous *model.Graph, written []*change, pending *api.Unconfirmed) {
+	written = slices.DeleteFunc(written, func(c *change) bool { return model.OnlySuspends(c.before, c.after) })
+	if len(written) == 0 {
+		return
+	}
+	last := written[len(written)-1].after
+
+	allocator := sp.planner.newAllocator(nil)
+	allocator.View = sp.reads.View(previous)
+	for _, r := range model.Structure(previous, sp.scope) {
+		allocated, found := allocator.FollowMembers(r)
+		for _, d := range found.Errors() {
+			problem := fmt.Sprintf("it would prevent a rollback: %s needs an address, but %s", r.ID(), d.Problem)
+			sp.rejectUntilConfirmed(last.FieldError("", problem, ""), pending)
+		}
+		if allocated != r {
+			previous.Put(allocated) // the next load balancer shares its sources
+		}
+	}
 }
 
 // checkSuspensionInRollback is for a written resource that a rollback would delete. If that resource is

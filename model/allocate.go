@@ -85,7 +85,8 @@ func (a *Allocator) Allocate(r, written *Resource) (*Resource, diag.Diagnostics)
 		return r, nil
 	}
 	allocated, diags := spec.allocate(a, r, written.Spec)
-	return a.recordFixedSources(r.WithSpec(allocated), written), diags
+	result := a.recordPickedIPv6(r.WithSpec(allocated), r)
+	return a.recordFixedSources(result, written), diags
 }
 
 // isTaken reports whether a resource other than r holds the claim. An advisory claim counts even if r holds it:

@@ -13,7 +13,7 @@ import (
 //	CHANGE                                       ADDRESSES THAT THE DOCUMENT OMITS
 //	a guest names another tier                   are replaced by addresses of that tier
 //	a tier is renamed, and keeps its prefixes    stay, because the new tier has them
-//	a tier loses all IPv6 prefixes               are released if they are IPv6 and derived
+//	a tier loses all IPv6 prefixes               are released if they are IPv6, and derived or picked
 //	the tier gets IPv6 again                     come back, even if the change does not name the guest
 //	a tier loses any other prefix                stay, so validation rejects the change
 //
@@ -194,12 +194,12 @@ func LosesIPv6(before, after *Resource) bool {
 	return after != nil && hasIPv6(before) && !hasIPv6(after)
 }
 
-// WithoutDerivedIPv6 returns an attachment without the IPv6 addresses that follow from its IPv4 address or its MAC,
-// if the change from oldTier to tier removes IPv6. Otherwise, and for other kinds, it returns r itself.
+// WithoutAllocatedIPv6 returns an attachment without its allocated IPv6 addresses, if the change from oldTier
+// to tier removes IPv6. Otherwise, and for other kinds, it returns r itself.
 //
-// A record does not say whether a user has chosen an address, but a derived address needs no choice. It still stays if the
-// attachment asks for IPv6 or has no IPv4 address, or if written has it. written is the resource in the input, or nil.
-func (r *Resource) WithoutDerivedIPv6(written, oldTier, tier *Resource) *Resource {
+// An address still stays if the attachment asks for IPv6 or has no IPv4 address, or if written has it.
+// written is the resource in the input, or nil.
+func (r *Resource) WithoutAllocatedIPv6(written, oldTier, tier *Resource) *Resource {
 	stored, isAttachment := r.Spec.(*AttachmentSpec)
 	if !isAttachment || !LosesIPv6(oldTier, tier) || stored.Tier != tier.Metadata.Name {
 		return r
@@ -210,7 +210,7 @@ func (r *Resource) WithoutDerivedIPv6(written, oldTier, tier *Resource) *Resourc
 
 	isReleased := func(addr netip.Addr) bool {
 		isWritten := written != nil && slices.Contains(written.Spec.(*AttachmentSpec).Addresses, addr)
-		return !isWritten && stored.derivesIPv6(oldTier.Spec.(*TierSpec), addr)
+		return !isWritten && isAllocatedIPv6(r, oldTier, addr)
 	}
 	if !slices.ContainsFunc(stored.Addresses, isReleased) {
 		return r
@@ -224,9 +224,9 @@ func (r *Resource) WithoutDerivedIPv6(written, oldTier, tier *Resource) *Resourc
 // GainsIPv6 reports whether a change adds the first IPv6 prefix to an existing tier. Either resource may be nil, or of another kind.
 func GainsIPv6(before, after *Resource) bool { return LosesIPv6(after, before) }
 
-// WithDerivedIPv6 undoes WithoutDerivedIPv6. It returns an attachment with the address that SLAAC forms in its tier, or else
-// with the derived address that it has released there. If there is no such free address, and for other kinds, it returns r itself.
-func (r *Resource) WithDerivedIPv6(v View, former []HeldValue) *Resource {
+// WithAllocatedIPv6 undoes WithoutAllocatedIPv6. It returns an attachment with the address that SLAAC forms in its tier, or else
+// with the allocated address that it has released there. If there is no such free address, and for other kinds, it returns r itself.
+func (r *Resource) WithAllocatedIPv6(v View, former []HeldValue) *Resource {
 	stored, isAttachment := r.Spec.(*AttachmentSpec)
 	if !isAttachment || len(stored.IPFamilies) > 0 || slices.ContainsFunc(stored.Addresses, netip.Addr.Is6) {
 		return r
@@ -244,7 +244,7 @@ func (r *Resource) WithDerivedIPv6(v View, former []HeldValue) *Resource {
 	}
 
 	for _, addr := range candidates {
-		if !stored.derivesIPv6(tier.Spec.(*TierSpec), addr) || len(v.Holders(addressClaim(tier.ID(), addr))) > 0 {
+		if !isAllocatedIPv6(r, tier, addr) || len(v.Holders(addressClaim(tier.ID(), addr))) > 0 {
 			continue
 		}
 
@@ -255,15 +255,43 @@ func (r *Resource) WithDerivedIPv6(v View, former []HeldValue) *Resource {
 	return r
 }
 
-// derivesIPv6 reports whether an IPv6 address of a tier follows from the IPv4 address or the MAC of a guest that has IPv4.
-func (s *AttachmentSpec) derivesIPv6(tier *TierSpec, addr netip.Addr) bool {
-	ipv4 := IPv4.findFirst(s.Addresses)
-	subnet := iputil.FindPrefix(tier.CIDRs, addr)
+// isAllocatedIPv6 reports whether allocation gives an IPv6 address of a tier to an attachment that has IPv4.
+//
+// A spec does not say who has chosen an address. But most allocated addresses are derived from the IPv4 address or the MAC,
+// which needs no choice. State.PickedIPv6 has the others, for example in a prefix that is too long to embed an IPv4 address.
+func isAllocatedIPv6(attachment, tier *Resource, addr netip.Addr) bool {
+	spec := attachment.Spec.(*AttachmentSpec)
+	tierSpec := tier.Spec.(*TierSpec)
+	ipv4 := IPv4.findFirst(spec.Addresses)
+	subnet := iputil.FindPrefix(tierSpec.CIDRs, addr)
 	if !ipv4.IsValid() || !addr.Is6() || subnet < 0 {
 		return false
 	}
 
-	embedded, _ := ipam.Embed(tier.CIDRs[subnet], ipv4)
-	formed, _ := tier.SLAACAddress(s.MAC)
-	return addr == embedded || addr == formed
+	embedded, _ := ipam.Embed(tierSpec.CIDRs[subnet], ipv4)
+	formed, _ := tierSpec.SLAACAddress(spec.MAC)
+	return addr == embedded || addr == formed || addr == attachment.State.PickedIPv6
+}
+
+// recordPickedIPv6 returns an allocated resource with its State.PickedIPv6. unallocated is that resource before allocation.
+func (a *Allocator) recordPickedIPv6(r, unallocated *Resource) *Resource {
+	spec, isAttachment := r.Spec.(*AttachmentSpec)
+	if !isAttachment {
+		return r
+	}
+
+	addr := IPv6.findFirst(spec.Addresses)
+	if !addr.IsValid() || slices.Contains(unallocated.Spec.(*AttachmentSpec).Addresses, addr) {
+		return r
+	}
+
+	// Allocation has read the tier. A guest without IPv4 never releases its IPv6 address.
+	tier := a.View.Get(r.siblingID(KindTier, spec.Tier))
+	if !IPv4.findFirst(spec.Addresses).IsValid() || isAllocatedIPv6(r, tier, addr) {
+		return r
+	}
+
+	state := r.State
+	state.PickedIPv6 = addr
+	return r.WithState(state)
 }

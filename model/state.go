@@ -34,6 +34,10 @@ type State struct {
 	// FixedSources has the probe sources that the user has chosen for a load balancer with a backend group. See backend_group.go.
 	FixedSources []ProbeSource `json:"fixedSources,omitempty"`
 
+	// PickedIPv6 is the last IPv6 address that was allocated to an attachment without being derived. See move.go.
+	// It stays when the attachment releases the address, because a rollback can bring the address back.
+	PickedIPv6 netip.Addr `json:"pickedIPv6,omitzero"`
+
 	// HasFormerMembers is set for good once a member of security groups has given up a MAC in a tier.
 	HasFormerMembers bool `json:"hasFormerMembers,omitempty"`
 	// MovedGateways has the gateways of a tier to which a document has moved the router of an existing subnet.

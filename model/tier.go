@@ -217,7 +217,7 @@ func (v *Validator) listDisplacedAttachments(tier *Resource, removed netip.Prefi
 			if isInput(r) {
 				written = r
 			}
-			r = r.Inherit(old).WithoutDerivedIPv6(written, v.Previous(tier.ID()), tier)
+			r = r.Inherit(old).WithState(old.State).WithoutAllocatedIPv6(written, v.Previous(tier.ID()), tier)
 		}
 		attachment := r.Spec.(*AttachmentSpec)
 		return !slices.ContainsFunc(attachment.Addresses, isDisplaced) && !attachment.losesAllowedAddress(spec, removed)

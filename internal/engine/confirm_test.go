@@ -139,7 +139,7 @@ func TestAttachmentsMustNotPreventRollback(t *testing.T) {
 	const message = "it would prevent a rollback"
 	f := newFixture(t, shopWith("")+tier("app", "10.0.1.0/24", "dhcp: {enabled: false}")+attachment("old", "app"))
 	grown := dualStackVPC + tier("app", "10.0.1.0/24, 10.0.2.0/24, fd00::/64", "gatewayAddresses: [10.0.1.254]", "reserved: [10.0.1.1-10.0.1.254]")
-	const fixedIPv6 = `addresses: [10.0.1.8, "fd00::8"]` // a rollback releases only derived addresses
+	const fixedIPv6 = `addresses: [10.0.1.8, "fd00::8"]` // a rollback releases only allocated addresses
 	f.provisional().requireRejected(grown+attachment("new", "app", fixedIPv6), message)
 	f.intercept(f.preempt(provisionally(grown)))
 	for _, fields := range []string{"", fixedIPv6, "addresses: [10.0.2.7]", "addresses: [10.0.1.1]"} {

@@ -429,6 +429,47 @@ func TestAddingIPv6CanBeUndone(t *testing.T) {
 	}
 }
 
+func TestAddingALongIPv6PrefixCanBeUndone(t *testing.T) {
+	t.Parallel()
+	withoutIPv6 := leasingVPC() + tier("app", "10.0.1.0/24") + attachment("vm", "app")
+	withIPv6 := leasingVPC() + tier("app", `10.0.1.0/24, "fd00:0:0:1::/112"`) + attachment("vm", "app")
+
+	f := newFixture(t, "")
+	f.run("revert", withoutIPv6, func(t *testing.T, f *fixture) {
+		f.apply(withIPv6)
+		f.as("portal").apply(attachment("theirs", "app"))
+		require.NoError(t, errorOf(f.patch("Attachment theirs", "hostname", "h"))) // repeats the addresses
+		added := f.encodeSpecs()
+
+		for _, addAgain := range []func() error{f.tryUndo, func() error { return f.tryPrune(withIPv6) }} {
+			require.NoError(t, f.tryPrune(withoutIPv6))
+			require.Len(t, f.attachment("vm").Addresses, 1)
+			require.Len(t, f.attachment("theirs").Addresses, 1)
+			f.requireConsistent()
+
+			require.NoError(t, addAgain())
+			require.Equal(t, added, f.encodeSpecs())
+		}
+		require.NoError(t, f.tryPrune(withoutIPv6))
+	})
+	f.run("no confirmation", withoutIPv6, func(t *testing.T, f *fixture) {
+		u := f.applyProvisional(withIPv6)
+		f.as("portal").apply(attachment("theirs", "app"))
+		rollBackAsServer(f, *u)
+		require.Len(t, f.attachment("vm").Addresses, 1)
+		require.Len(t, f.attachment("theirs").Addresses, 1)
+		f.requireConsistent()
+	})
+	f.run("named address", withIPv6, func(_ *testing.T, f *fixture) {
+		f.as("portal").apply(attachment("theirs", "app"))
+		f.as("portal").apply(attachment("theirs", "app", `addresses: [10.0.1.5, "fd00:0:0:1::105"]`))
+		f.requireRejected(withoutIPv6, "no longer fit: theirs")
+
+		f.as("portal").apply(attachment("theirs", "app")) // keeps the addresses
+		f.requireRejected(withoutIPv6, "no longer fit: theirs")
+	})
+}
+
 func TestRemovingSLAACCanBeUndoneAfterANewGuest(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, leasingVPC()+leasingTier("ipv6Mode: slaac"))
@@ -462,7 +503,7 @@ func TestRollbackKeepsAGuestThatFitsTheRevision(t *testing.T) {
 	}
 }
 
-func TestOnlyDerivedIPv6IsReleased(t *testing.T) {
+func TestOnlyAllocatedIPv6IsReleased(t *testing.T) {
 	t.Parallel()
 	onlyIPv4 := tier("app", "10.0.1.0/24")
 	cases := map[string]struct{ stored, change, want string }{

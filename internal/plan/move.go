@@ -26,7 +26,7 @@ func (p *planner) addFollowers(puts []Mutation) (followers []Mutation) {
 
 		if model.LosesIPv6(c.before, c.after) {
 			for _, r := range model.Users(desired, m.ID) {
-				released := r.WithoutDerivedIPv6(p.findWritten(r.ID()), c.before, c.after)
+				released := r.WithoutAllocatedIPv6(p.findWritten(r.ID()), c.before, c.after)
 				if released != r {
 					p.setDesired(r.ID(), released)
 					follow(released)
@@ -37,7 +37,7 @@ func (p *planner) addFollowers(puts []Mutation) (followers []Mutation) {
 		// The revert of that removal does not name the guests of an orchestrator either.
 		if model.GainsIPv6(c.before, c.after) {
 			for _, r := range model.Users(model.WithoutPreconditions(desired), m.ID) {
-				if restored := r.WithDerivedIPv6(desired, p.snap.Former(r.ID())); restored != r {
+				if restored := r.WithAllocatedIPv6(desired, p.snap.Former(r.ID())); restored != r {
 					follow(restored)
 				}
 			}

@@ -19,7 +19,7 @@ type rollbackTarget struct {
 func (sp *scopePlanner) predictRollback(target rollbackTarget, r *model.Resource) *model.Resource {
 	r = target.moves[r.ID()].Undo(r)
 	for _, ref := range r.Refs() {
-		r = r.WithoutDerivedIPv6(nil, sp.planner.plan.Desired.Get(ref.To), target.state.Get(ref.To))
+		r = r.WithoutAllocatedIPv6(nil, sp.planner.plan.Desired.Get(ref.To), target.state.Get(ref.To))
 	}
 	return r
 }

@@ -29,7 +29,8 @@ func (s *Server) previewAnalyzer(c *requestContext) *analysis.Analyzer {
 func (s *Server) planEngine(c *requestContext) *engine.Engine {
 	p := c.principal
 	if p.Role == auth.Viewer {
-		return s.engine.With(s.engineOptions(c, auth.PreviewAuthorizer{Principal: p}))
+		reviewer := auth.ReviewAuthorizer{PreviewAuthorizer: auth.PreviewAuthorizer{Principal: p}}
+		return s.engine.With(s.engineOptions(c, reviewer))
 	}
 	return s.engine.With(s.engineOptions(c, p))
 }

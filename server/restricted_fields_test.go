@@ -329,6 +329,23 @@ func TestEditorCannotEndASuspension(t *testing.T) {
 	f.requestAs("operator", "DELETE", vmPath, "").requireStatus(200)
 }
 
+func TestPlanOfViewerWarnsAboutWhatAnEditorMayNotApply(t *testing.T) {
+	f := newTenancy(t)
+	const editorFails = ` needs the role operator in VPC \"red\", so an editor's apply will fail`
+	plan := func(query, document string) reply { return f.requestAs("viewer", "POST", "/v1/plan"+query, document) }
+
+	require.NotContains(t, plan("", vmDocument("")).requireStatus(200).text, "needs the role")
+	require.Contains(t, plan("", vmDocument(`, "chassis": "hv1"`)).requireStatus(200).text, "removing this field"+editorFails)
+	plan("", vmDocument(`, "chassis": "hv1", "addresses": ["192.0.2.1"]`)).requireStatus(422)
+
+	f.requestAs("tenant", "POST", "/v1/apply", vmDocument("")).requireStatus(200)
+	f.requestAs("operator", "PATCH", vmPath, `{"spec": {"suspended": true}}`).requireStatus(200)
+	require.NotContains(t, plan("", vmDocument(`, "hostname": "h"`)).requireStatus(200).text, "needs the role")
+
+	other := strings.Replace(vmDocument(""), `"vm"`, `"other"`, 1)
+	require.Contains(t, plan("?prune=true", other).requireStatus(200).text, "deleting a suspended attachment"+editorFails)
+}
+
 func TestUnconfirmedChangesKeepRestrictions(t *testing.T) {
 	f := newTenancy(t)
 	large := vpcDocument("red", `, "offering": "large"`)

@@ -287,3 +287,24 @@ func (a PreviewAuthorizer) AuthorizeRefs(stored model.View, r *model.Resource) d
 func (PreviewAuthorizer) AuthorizeReuse(model.View, *model.Resource, model.Claim, model.Release) diag.Diagnostics {
 	return nil
 }
+
+// ReviewAuthorizer authorizes the plans of a viewer, which another credential will apply.
+type ReviewAuthorizer struct{ PreviewAuthorizer }
+
+// Authorize is like PreviewAuthorizer.Authorize, but also warns about each part of a change that an editor may not make.
+// That cannot be an error, because the role of the other credential is unknown.
+func (a ReviewAuthorizer) Authorize(before, after *model.Resource) diag.Diagnostics {
+	if denied := a.PreviewAuthorizer.Authorize(before, after); denied.HasErrors() {
+		return denied
+	}
+
+	editor := a.Principal
+	editor.Role = Editor
+	found := editor.Authorize(before, after)
+	for i := range found {
+		found[i].Severity = diag.LevelWarning
+		found[i].Code = "" // with diag.CodeForbidden, any other error of the plan would become a 403
+		found[i].Problem += ", so an editor's apply will fail"
+	}
+	return found
+}

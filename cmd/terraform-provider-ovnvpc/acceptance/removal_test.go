@@ -62,6 +62,39 @@ func TestPlanFailsIfReplacedGuestsWouldStayDeleted(t *testing.T) {
 	w.apply(renamed)
 }
 
+// This test follows "Rename a tier" in docs/reference/opentofu.md.
+func TestGuestKeepsItsChassisOnADetourAroundARename(t *testing.T) {
+	testflag.LongOnly(t)
+	t.Parallel()
+	i := newPublicInstallation(t)
+	w := i.newWorkspace()
+	readGuest := func(name string) *model.AttachmentSpec {
+		return readSpec[*model.AttachmentSpec](i, model.KindAttachment, name)
+	}
+	guests := func(kept, replaced string) string {
+		return attachment("kept", `tier = "`+kept+`"`) + attachment("replaced", `tier = "`+replaced+`"`)
+	}
+
+	w.apply(publicVPC + guests("web", "web"))
+	for _, name := range []string{"kept", "replaced"} {
+		i.cli("", "patch", "attachment", "shop/"+name, "--set=chassis=hv1", "--set=interfaceID=nic-"+name)
+	}
+	kept := readGuest("kept")
+	replaced := readGuest("replaced")
+
+	withSpare := withBlocks(t, publicVPC, block(`tier "spare"`, `cidrs = ["10.0.9.0/24"]`))
+	w.apply(withSpare + guests("spare", "web"))
+	w.apply(edit(t, withSpare, `"web"`, `"front"`) + guests("front", "front"))
+
+	kept.Tier = "front"
+	require.Equal(t, kept, readGuest("kept"))
+
+	replaced.Tier = "front"
+	replaced.Chassis = ""
+	replaced.InterfaceID = "shop/replaced"
+	require.Equal(t, replaced, readGuest("replaced"))
+}
+
 func TestGuestsMoveToANewTierWithTheirUsers(t *testing.T) {
 	t.Parallel()
 	i := newPublicInstallation(t)

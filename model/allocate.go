@@ -44,8 +44,8 @@ type Allocator struct {
 	// FormerOfKind is like Former for all resources of a kind in a VPC. It starts with the stored values of those
 	// that the operation changes or deletes.
 	FormerOfKind func(vpc string, kind Kind) []HeldValue
-	// Released maps the recently released addresses of a tier or an external network to the Unix time of the release.
-	Released func(within ID) map[string]int64
+	// Released returns the recently released addresses of a tier or an external network.
+	Released func(within ID) Releases
 	// IsQuarantined reports whether another tenant has released the value of a claim that r wants. See Quarantine.
 	IsQuarantined func(r *Resource, c Claim) bool
 	// Held optionally lists the stored claims of each holder, as strings that end with Claim.Key. A
@@ -165,8 +165,7 @@ func (a *Allocator) pickNewAddress(r *Resource, q addressRequest) (netip.Addr, e
 	hash.Write([]byte(r.Metadata.VPC + "/" + r.Metadata.Name))
 	released := a.Released(q.within)
 	isRecentOrTaken := func(addr netip.Addr) bool {
-		_, recent := released[addr.String()]
-		return recent || q.taken(addr)
+		return released.TimeOf(addr.String()) != NotReleased || q.taken(addr)
 	}
 	for _, pool := range q.pools {
 		if addr, ok := pool.Pick(hash.Sum64()^a.Salt, isRecentOrTaken); ok {
@@ -175,8 +174,9 @@ func (a *Allocator) pickNewAddress(r *Resource, q addressRequest) (netip.Addr, e
 	}
 
 	// Only released addresses are left.
-	byAge := func(x, y string) int { return cmp.Or(cmp.Compare(released[x], released[y]), cmp.Compare(x, y)) }
-	oldestFirst := slices.SortedFunc(maps.Keys(released), byAge)
+	times := released.All()
+	byAge := func(x, y string) int { return cmp.Or(cmp.Compare(times[x], times[y]), cmp.Compare(x, y)) }
+	oldestFirst := slices.SortedFunc(maps.Keys(times), byAge)
 
 	// Those in quarantine come last of all. Otherwise "red" could take and release one address after the
 	// other, until the address that "blue" has released is the oldest.

@@ -22,9 +22,9 @@ type Transition struct {
 	// Before and After are the states around the whole plan.
 	Before, After View
 
-	// Released maps the recently released addresses of a tier or an external network to the Unix time of the
-	// release. It omits those that the plan itself releases.
-	Released func(within ID) map[string]int64
+	// Released returns the recently released addresses of a tier or an external network.
+	// It omits those that the plan itself releases.
+	Released func(within ID) Releases
 	// Now is the time of the plan.
 	Now time.Time
 	// SchemaVersion is the version of the northbound schema, or "" if unknown.

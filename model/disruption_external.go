@@ -582,8 +582,8 @@ func (t Transition) listNeighborDisruptions() (found []Disruption) {
 	for _, c := range t.listNeighborClaims(t.After, t.New) {
 		holders := t.Before.Holders(c)
 		wasInOtherVPC := len(holders) > 0 && holders[0].Scope() != t.New.Scope()
-		releasedAt, isReleased := t.Released(c.Within)[c.Value]
-		wasReleased := len(holders) == 0 && isReleased && t.Now.Sub(time.Unix(releasedAt, 0)) < neighborLifetime
+		releasedAt := t.Released(c.Within).TimeOf(c.Value)
+		wasReleased := len(holders) == 0 && releasedAt != NotReleased && t.Now.Sub(time.Unix(releasedAt, 0)) < neighborLifetime
 		if wasInOtherVPC || wasReleased {
 			found = append(found, t.warn(c.Field, fix+c.Value,
 				"%s may have had another MAC, and is then unreachable until the upstream router's neighbor entry expires", c.Value))

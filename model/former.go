@@ -6,6 +6,17 @@ import (
 	"strings"
 )
 
+// Releases has the Unix times at which IP and MAC addresses were last released.
+type Releases interface {
+	// TimeOf returns NotReleased for an unknown address.
+	TimeOf(address string) int64
+	// All returns a new map. It reads every release, so use it only if a pool has no other address left.
+	All() map[string]int64
+}
+
+// NotReleased is earlier than every time in Releases.
+const NotReleased = -1
+
 // HeldValue is an IP or MAC address of a resource. The store remembers the values that a resource releases, so that
 // the resource can get them back. Their text is the address, or ROLE=ADDRESS, such as "probe=10.0.1.7".
 type HeldValue struct {
@@ -113,5 +124,5 @@ func (a *Allocator) canShareAgain(r *Resource, c Claim) bool {
 // have the MAC too.
 func (a *Allocator) isAwaited(within ID, derived string, source netip.Addr) bool {
 	released := a.Released(within)
-	return released[derived] > released[source.String()]
+	return released.TimeOf(derived) > released.TimeOf(source.String())
 }

@@ -175,7 +175,7 @@ func (a *Allocator) isLeftBehind(r *Resource, tierName string, addr netip.Addr) 
 // hasMovedAway reports whether a guest has taken the default MAC of a released address to another tier.
 // If a new guest got that MAC together with the address, the first guest could not move back.
 func (a *Allocator) hasMovedAway(tier ID, addr netip.Addr, mac MAC) bool {
-	if _, isReleased := a.Released(tier)[addr.String()]; !isReleased || tier.Kind != KindTier {
+	if tier.Kind != KindTier || a.Released(tier).TimeOf(addr.String()) == NotReleased {
 		return false
 	}
 

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"context"
+	"maps"
 	"math"
 	"slices"
 
@@ -121,7 +122,7 @@ const (
 )
 
 // indexReleased returns the function for model.Allocator.Released. It adds the effects of this plan to the snapshot.
-func (p *planner) indexReleased(puts []Mutation) func(within model.ID) map[string]int64 {
+func (p *planner) indexReleased(puts []Mutation) func(within model.ID) model.Releases {
 	releasing := map[string][]string{} // by the scope of the tier or network, because a tier may be renamed
 	for _, c := range p.changes {
 		if c.before == nil {
@@ -146,20 +147,39 @@ func (p *planner) indexReleased(puts []Mutation) func(within model.ID) map[strin
 		}
 	}
 
-	released := map[model.ID]map[string]int64{}
-	return func(within model.ID) map[string]int64 {
+	released := map[model.ID]model.Releases{}
+	return func(within model.ID) model.Releases {
 		if released[within] != nil {
 			return released[within]
 		}
 
-		times := p.snap.Released(within)
+		times := map[string]int64{}
 		for _, address := range releasing[within.Scope()] {
 			times[address] = releasedByPlan
 		}
 		for _, value := range awaited[within.Scope()] {
 			times[value.Address] = awaitedByPlan
 		}
-		released[within] = times
-		return times
+		released[within] = plannedReleases{stored: p.snap.Released(within), planned: times}
+		return released[within]
 	}
+}
+
+// plannedReleases overrides some of the stored times.
+type plannedReleases struct {
+	stored  model.Releases
+	planned map[string]int64
+}
+
+func (r plannedReleases) TimeOf(address string) int64 {
+	if time, ok := r.planned[address]; ok {
+		return time
+	}
+	return r.stored.TimeOf(address)
+}
+
+func (r plannedReleases) All() map[string]int64 {
+	times := r.stored.All()
+	maps.Copy(times, r.planned)
+	return times
 }

@@ -53,6 +53,8 @@ type entry struct {
 	fields map[string]string // external_ids
 	// wrongName is the row's name if it was changed by hand. Only a read by UUID finds such a row.
 	wrongName *string
+	// releases is shared by all versions of a marker, and is nil for other entries.
+	releases *releaseCache
 }
 
 // field returns a field of the entry, which may be nil.

@@ -43,7 +43,7 @@
 //  1. How entries are stored: copp.go and record.go.
 //  2. Reading: store.go, snapshot.go and readset.go.
 //  3. Writing: writer.go and claim.go, and then the special cases in released.go, offer.go, member_mac.go, pause.go and format.go.
-//  4. Avoiding scans: cache.go, index.go and search.go.
+//  4. Avoiding scans: cache.go, index.go, release_index.go and search.go.
 //  5. Full snapshots: full.go and inventory.go.
 //
 // See docs/design/store.md for the reasons, and docs/design/concurrency.md for the numbered "concurrency rules".

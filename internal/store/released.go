@@ -1,9 +1,7 @@
 package store
 
 import (
-	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -128,21 +126,6 @@ func (r release) maxNewerReleases(now time.Time, size int) int {
 	return max(r.keep, keepAfterEdit) + max(r.vpcSize-size, 0)
 }
 
-// listReleases returns the releases in an entry, which may be nil, by the name of their field.
-func listReleases(e *entry) map[string]release {
-	if e == nil {
-		return nil
-	}
-
-	releases := make(map[string]release, len(e.fields))
-	for name, text := range e.fields {
-		if strings.HasPrefix(name, releasedPrefix) {
-			releases[name] = parseRelease(text)
-		}
-	}
-	return releases
-}
-
 // findListOwner returns the VPC or the external network whose list covers the addresses within a resource.
 func findListOwner(within model.ID) model.ID {
 	if within.Scope() == model.SharedScope {
@@ -154,21 +137,10 @@ func findListOwner(within model.ID) model.ID {
 // holderField returns the name of the field with the values that a resource has released.
 func holderField(id model.ID) string { return releasedPrefix + string(id.Kind) + "/" + id.Name }
 
-// Released returns the addresses that were released in a tier or an external network, with the Unix times of the
-// releases. The result may also have those of the VPC's other tiers, and addresses that are in use again.
-func (s *Snapshot) Released(within model.ID) map[string]int64 {
-	times := map[string]int64{}
-	for _, key := range []string{markerKey(findListOwner(within)), recordKey(within)} {
-		for name, r := range listReleases(s.entry(key)) {
-			if len(r.values) == 0 {
-				r.values = []model.HeldValue{{Address: strings.TrimPrefix(name, releasedPrefix)}}
-			}
-			for _, value := range r.values {
-				times[value.Address] = max(times[value.Address], r.time)
-			}
-		}
-	}
-	return times
+// Released returns the addresses that were released in a tier or an external network.
+// The result may also have those of the VPC's other tiers, and addresses that are in use again.
+func (s *Snapshot) Released(within model.ID) model.Releases {
+	return releaseIndexes{s.entry(markerKey(findListOwner(within))).indexReleases(), s.entry(recordKey(within)).indexReleases()}
 }
 
 // LastRelease returns the release of a value for which model.Claim.HasQuarantine is true. It returns false if it knows none.
@@ -184,20 +156,13 @@ func (s *Snapshot) Former(id model.ID) []model.HeldValue {
 
 // FormerOfKind returns the values that the resources of a kind have released in a VPC. The latest come first.
 func (s *Snapshot) FormerOfKind(vpc string, kind model.Kind) (values []model.HeldValue) {
-	releases := listReleases(s.entry(markerKey(model.VPCID(vpc))))
-	for _, name := range sortNewestFirst(releases) {
-		if strings.HasPrefix(name, holderField(model.ID{Kind: kind})) {
-			values = append(values, releases[name].values...)
+	prefix := holderField(model.ID{Kind: kind})
+	for r := range s.entry(markerKey(model.VPCID(vpc))).indexReleases().newestFirst.Scan {
+		if strings.HasPrefix(r.field, prefix) {
+			values = append(values, r.values...)
 		}
 	}
 	return values
-}
-
-// sortNewestFirst returns the names of the releases by time. Those of the same second are in alphabetical order.
-func sortNewestFirst(releases map[string]release) []string {
-	return slices.SortedFunc(maps.Keys(releases), func(x, y string) int {
-		return cmp.Or(cmp.Compare(releases[y].time, releases[x].time), cmp.Compare(x, y))
-	})
 }
 
 // ExpectRevert announces that the batch applies files. Somebody may revert those days later, so the addresses that
@@ -301,23 +266,28 @@ func (b *Batch) deleteListField(owner model.ID, name string) {
 // trimList forgets the releases for which a list has no room. Releases of the same second do not count against each
 // other, so a change never forgets what it has released itself.
 func (b *Batch) trimList(owner model.ID) {
-	releases := listReleases(b.currentEntry(markerKey(owner)))
-	newestFirst := sortNewestFirst(releases)
+	marker := b.currentEntry(markerKey(owner))
+	if marker == nil {
+		return
+	}
+	index := b.committedEntry(marker.key).indexReleases()
+	index.update(marker.fields)
 	size := b.graph.Count(owner, model.IndexAll)
 
 	quarantined := map[quarantineGroup]int{}
 	kept := 0
 	newer := 0 // those of the kept releases that are newer than r
-	for i, name := range newestFirst {
-		r := releases[name]
-		if i > 0 && r.time < releases[newestFirst[i-1]].time {
+	var previousTime int64
+	for r := range index.newestFirst.Scan {
+		if r.time < previousTime {
 			newer = kept
 		}
+		previousTime = r.time
 
 		// A tenant must not end the quarantine of another tenant's address by releasing many addresses itself.
 		isProtected := false
 		if r.isQuarantined(b.now) {
-			group := quarantineGroup{offering: r.offering, isIPv6: strings.Contains(name, ":")}
+			group := quarantineGroup{offering: r.offering, isIPv6: strings.Contains(r.field, ":")}
 			quarantined[group]++
 			isProtected = quarantined[group] <= maxQuarantined
 		}
@@ -326,7 +296,7 @@ func (b *Batch) trimList(owner model.ID) {
 		if isProtected || r.time == b.now.Unix() || newer < r.maxNewerReleases(b.now, size) {
 			kept++
 		} else {
-			b.deleteListField(owner, name)
+			b.deleteListField(owner, r.field)
 		}
 	}
 }

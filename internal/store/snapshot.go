@@ -110,6 +110,7 @@ func (s *Snapshot) setEntry(key string, e *entry) bool {
 	old := replaceEntry(s.entries, key, e)
 
 	if path, isMarker := strings.CutPrefix(key, markerPrefix); isMarker {
+		e.inheritReleaseCache(old)
 		if id, known := recordID(recordPrefix + path); known {
 			s.updateLost(id)
 		}

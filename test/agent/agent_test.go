@@ -52,6 +52,7 @@ func TestAgent(t *testing.T) {
 		{"Migration", f.testMigration},
 		{"MigratedGuestIsUp", f.testMigratedGuestIsUp},
 		{"FailedPlugIsNotUp", f.testFailedPlugIsNotUp},
+		{"BusyControllerReleasesThePort", f.testBusyControllerReleasesThePort},
 		{"ReconnectsToDatabases", f.testReconnectsToDatabases},
 		{"RestoresPlugsWithoutSouthbound", f.testRestoresPlugsWithoutSouthbound},
 		{"ReadinessIsBounded", f.testReadinessIsBounded},

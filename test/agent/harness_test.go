@@ -169,9 +169,7 @@ func (f *fixture) cleanUp(t *testing.T) {
 		}
 	}
 	for hv := 1; hv <= 2; hv++ {
-		pid, err := os.ReadFile(filepath.Join(f.lab.Dir(), f.hypervisor(hv).Name, "controller.pid"))
-		require.NoError(t, err, "ovn-controller has exited")
-		require.DirExists(t, "/proc/"+strings.TrimSpace(string(pid)), "ovn-controller has exited")
+		require.DirExists(t, fmt.Sprint("/proc/", f.readControllerPID(t, hv)), "ovn-controller has exited")
 		removed := pollUntil(func() bool { return f.agents[f.hypervisor(hv).Name] == nil || len(f.managedInterfaces(t, hv)) == 0 })
 		require.True(t, removed, "interfaces were not removed: %v", f.managedInterfaces(t, hv))
 	}
@@ -179,6 +177,15 @@ func (f *fixture) cleanUp(t *testing.T) {
 		p.kill(t)
 		delete(f.agents, name)
 	}
+}
+
+func (f *fixture) readControllerPID(t *testing.T, hv int) int {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(f.lab.Dir(), f.hypervisor(hv).Name, "controller.pid"))
+	require.NoError(t, err, "ovn-controller has exited")
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	require.NoError(t, err)
+	return pid
 }
 
 // deleteVPC deletes a VPC and all its resources.

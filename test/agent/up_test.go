@@ -4,6 +4,7 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -71,4 +72,24 @@ func (f *fixture) testFailedPlugIsNotUp(t *testing.T) {
 	f.startAgent(t, 1)
 	f.waitUp(t, "broken")
 	f.deleteAttachments(t, "broken")
+}
+
+// testBusyControllerReleasesThePort lets ovn-controller see all steps of an unplug at once.
+func (f *fixture) testBusyControllerReleasesThePort(t *testing.T) {
+	f.startAgent(t, 1, allowInternal)
+	f.apply(t, attachmentYAML("brief", "web", "hv1", "plug: {type: internal}"))
+	f.waitUp(t, "brief")
+	require.NoError(t, f.lab.WaitHV(t.Context()))
+
+	controller := f.readControllerPID(t, 1)
+	require.NoError(t, syscall.Kill(controller, syscall.SIGSTOP))
+	resume := func() { require.NoError(t, syscall.Kill(controller, syscall.SIGCONT)) }
+	defer resume()
+	f.startAgent(t, 1) // it unplugs internal ports, while the southbound database stays as it is
+	f.waitUnplugged(t, 1, "brief")
+	resume()
+
+	f.waitListed(t, `brief .* down `)
+	f.deleteAttachments(t, "brief")
+	require.NoError(t, f.lab.WaitHV(t.Context()))
 }

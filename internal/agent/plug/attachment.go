@@ -22,8 +22,6 @@ import (
 
 // Keys in the external_ids of the Open vSwitch interfaces that the agent creates.
 const (
-	keyOVNInstalled = "ovn-installed" // ovn-controller(8): set once the port's flows are installed
-
 	keyAttachment = nbdb.KeyPrefix + "attachment"  // VPC/NAME
 	keyPlugConfig = nbdb.KeyPrefix + "plug"        // plugConfig as JSON
 	keyDigest     = nbdb.KeyPrefix + "spec-digest" // digest of the spec in the northbound database

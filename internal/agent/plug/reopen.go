@@ -7,7 +7,6 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/ovn-vpc/ovn-vpc/internal/agent/vswitchdb"
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
 
@@ -52,11 +51,6 @@ func (t *task) ensureDevice(ctx context.Context, iface managedInterface, old *pl
 // The row stays, because it is the only record of the plug if the agent crashes.
 func (t *task) reopenInterface(ctx context.Context, iface managedInterface, ovsType string, releaseSlot func()) error {
 	if iface.Type != typeClosed {
-		if err := t.setExternalIDs(ctx, iface, map[string]string{vswitchdb.KeyIfaceID: ""}); err != nil {
-			return err
-		}
-		t.waitForPortRelease(ctx, iface, releaseSlot)
-
 		if err := t.setType(ctx, iface, iface.Type, typeClosed); err != nil {
 			return err
 		}

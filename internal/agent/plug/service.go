@@ -43,10 +43,8 @@ const (
 	debounceDelay = 20 * time.Millisecond
 	// resyncInterval is the time between full syncs.
 	resyncInterval = 10 * time.Second
-	// portReleaseTimeout is how long to wait for ovn-controller to release an interface.
-	portReleaseTimeout = 2 * time.Second
 	// maxWorkers is the number of ports that are reconciled concurrently. A port that has begun to wait for a hook or
-	// for ovn-controller no longer counts.
+	// for ovs-vswitchd no longer counts.
 	maxWorkers = 8
 	// initialBackoff and maxBackoff bound the delay before a failed port is retried.
 	initialBackoff = 500 * time.Millisecond

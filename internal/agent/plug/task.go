@@ -414,23 +414,20 @@ func (t *task) unplugAll(ctx context.Context, interfaces []managedInterface, rel
 	return errors.Join(errs...)
 }
 
-// unplugInterface takes an interface out of service, removes it from the kernel and runs its
-// post-delete hook. The Open vSwitch row is deleted last, so that the agent can resume after a
-// crash.
+// unplugInterface removes an interface from the kernel and runs its post-delete hook.
+// The Open vSwitch row is deleted last, so that the agent can resume after a crash.
+//
+// A row must keep its iface-id until it is deleted. If a busy ovn-controller sees the removal of that key together with
+// the deletion, it does not release the port, and later crashes on its pointer to the row.
 func (t *task) unplugInterface(ctx context.Context, iface managedInterface, releaseSlot func()) error {
 	// The first attempt stores a state for the hook, even if the plug has none. A later attempt skips this step.
 	stored := parseExecution(iface.ExternalIDs[keyPostDelete])
 	if stored.State == "" {
 		stored.State = hookPending
-		if t.want == nil {
-			t.waitForPortRelease(ctx, iface, releaseSlot) // the port binding is gone, so a release is in progress
-		}
-		// Removing iface-id makes ovn-controller release the port.
-		ids := map[string]string{keyState: stateUnplugging, keySince: t.formatNow(), vswitchdb.KeyIfaceID: "", keyPostDelete: stored.String()}
+		ids := map[string]string{keyState: stateUnplugging, keySince: t.formatNow(), keyPostDelete: stored.String()}
 		if err := t.setExternalIDs(ctx, iface, ids); err != nil {
 			return err
 		}
-		t.waitForPortRelease(ctx, iface, releaseSlot)
 	}
 
 	if err := t.kernel.removePlug(iface.config, iface.Name); err != nil {
@@ -472,24 +469,4 @@ func (t *task) runPostDeleteHook(ctx context.Context, iface managedInterface, st
 	}
 	result := t.runHook(ctx, "post-delete", argv, iface.config, iface.Name, releaseSlot)
 	return &result, nil
-}
-
-// waitForPortRelease waits for ovn-controller to remove ovn-installed from an interface. In OVN
-// 25.03, ovn-controller aborts if the interface is changed or deleted while it does so. The wait is
-// short because ovn-controller may not be running.
-//
-// It releases the worker slot first. After the deletion of a VPC, the waits of all its plugs time
-// out, and would delay the plugs of other VPCs.
-func (t *task) waitForPortRelease(ctx context.Context, iface managedInterface, releaseSlot func()) {
-	releaseSlot()
-
-	ctx, cancel := context.WithTimeout(ctx, portReleaseTimeout)
-	defer cancel()
-	err := pollUntil(ctx, func() (bool, error) {
-		ids, err := t.ovs.ReadInterfaceIDs(ctx, iface.UUID)
-		return ids[keyOVNInstalled] == "", err
-	})
-	if err != nil {
-		t.opts.Log.DebugContext(ctx, "ovn-controller did not release the interface", "interface", iface.Name, "error", err)
-	}
 }

@@ -219,15 +219,6 @@ func (o OpenVSwitch) readRoot(ctx context.Context) (*vswitchRow, error) {
 	return findRoot(state)
 }
 
-// ReadInterfaceIDs returns the external_ids of an interface, or nil if it does not exist.
-func (o OpenVSwitch) ReadInterfaceIDs(ctx context.Context, id string) (map[string]string, error) {
-	state, err := nbdb.Read(ctx, o, nbdb.Query{Model: &interfaceRow{}, UUID: id})
-	if err != nil {
-		return nil, err
-	}
-	return valueOrZero(nbdb.Lookup[*interfaceRow](state, id)).ExternalIDs, nil
-}
-
 // ReadOFPort returns the OpenFlow port number of an interface, or 0 if it does not exist or has none yet.
 func (o OpenVSwitch) ReadOFPort(ctx context.Context, id string) (int, error) {
 	state, err := nbdb.Read(ctx, o, nbdb.Query{Model: &interfaceRow{}, UUID: id})

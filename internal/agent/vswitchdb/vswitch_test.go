@@ -26,13 +26,13 @@ func TestInterfaceChangesHavePreconditions(t *testing.T) {
 	i := ovsdbtest.Must(o.ReadVSwitch(ctx)).Bridges["br"].Interfaces[0]
 	require.NoError(t, o.SetInterface(ctx, i.UUID, pairs{"a": "1"}, pairs{"a": "2", "b": ""}))
 	require.ErrorAs(t, o.SetInterface(ctx, i.UUID, pairs{"a": "1"}, pairs{"a": "3"}), new(*nbdb.ConflictError))
-	require.Equal(t, pairs{"a": "2"}, ovsdbtest.Must(o.ReadInterfaceIDs(ctx, i.UUID)))
+	require.Equal(t, pairs{"a": "2"}, ovsdbtest.Must(o.ReadInterface(ctx, i.Name)).ExternalIDs)
 
 	require.NoError(t, o.SetBridge(ctx, "br", pairs{"x": "1"}))
 	require.ErrorAs(t, o.RemoveInterface(ctx, i, pairs{"a": "1"}, "br", nil), new(*nbdb.ConflictError))
 	require.NoError(t, o.RemoveInterface(ctx, i, pairs{"a": "2"}, "br", pairs{"y": "1"}))
 	require.Equal(t, Bridge{ExternalIDs: pairs{"x": "1", "y": "1"}}, ovsdbtest.Must(o.ReadVSwitch(ctx)).Bridges["br"])
-	require.Nil(t, ovsdbtest.Must(o.ReadInterfaceIDs(ctx, i.UUID)))
+	require.Nil(t, ovsdbtest.Must(o.ReadInterface(ctx, i.Name)))
 }
 
 func TestReplaceSettingHasPrecondition(t *testing.T) {

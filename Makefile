@@ -346,7 +346,7 @@ SCALE ?= 1
 bench: OVN := sid
 bench: setup build ## measure the performance targets on the OVN of Debian sid; CASE=apply,start selects, SCALE=0.1 shrinks, OVN=25.03 selects that OVN (root)
 	@$(with-ovn) OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test ./hack/bench -vet=off -timeout 2h \
-		-bench "Targets/($$(tr , '|' <<<'$(CASE)'))" -benchtime 1x -scale $(SCALE)
+		-bench "Targets/($$(tr , '|' <<<'$(CASE)'))" -benchtime 1x -scale $(SCALE) -baseline '$(BASELINE)'
 
 .PHONY: test-bench
 test-bench: ## check at a small scale that the benchmark works (root)

@@ -37,6 +37,7 @@ func BenchmarkTargets(b *testing.B) {
 	b.Run("churn", s.measureChurn)
 	b.Run("apply", s.measureFirstApply)
 	b.Run("attach", s.measureAttach)
+	b.Run("requests", s.measureRequests)
 	b.Run("tenants", s.measureTenants)
 	b.Run("reach", s.measureReach)
 	b.Run("growth", s.measureGrowth)

@@ -51,17 +51,11 @@ func newReleaseIndex() *releaseIndex {
 	}
 }
 
-// update makes the index stand for other fields. It parses only those that differ.
-func (x *releaseIndex) update(fields map[string]string) {
-	for name, text := range x.fields {
-		if fields[name] != text {
-			x.remove(name, text)
-		}
-	}
-	for name, text := range fields {
-		if x.fields[name] != text {
-			x.add(name, text)
-		}
+// update makes the index stand for other fields, which differ only in the named ones.
+func (x *releaseIndex) update(fields map[string]string, changed []string) {
+	for _, name := range changed {
+		x.remove(name, x.fields[name])
+		x.add(name, fields[name])
 	}
 	x.fields = fields
 }
@@ -84,10 +78,10 @@ func (x *releaseIndex) remove(name, text string) {
 	}
 }
 
-// parseListField returns nil for a field that is no part of a list.
+// parseListField returns nil for a field that is empty, or no part of a list.
 func parseListField(name, text string) (r *listedRelease, addresses []string) {
 	subject, isListed := strings.CutPrefix(name, releasedPrefix)
-	if !isListed {
+	if !isListed || text == "" {
 		return nil, nil
 	}
 
@@ -124,7 +118,7 @@ func (e *entry) indexReleases() *releaseIndex {
 	if e == nil || e.releases == nil {
 		index := newReleaseIndex()
 		if e != nil {
-			index.update(e.fields)
+			index.update(e.fields, listChangedFields(nil, e.fields))
 		}
 		return index
 	}
@@ -134,7 +128,7 @@ func (e *entry) indexReleases() *releaseIndex {
 	defer c.mu.Unlock()
 	if c.marker != e {
 		c.marker = e
-		c.index.update(e.fields)
+		c.index.update(e.fields, listChangedFields(c.index.fields, e.fields))
 	}
 	return &releaseIndex{fields: e.fields, newestFirst: c.index.newestFirst.Copy(), byAddress: c.index.byAddress.Copy()}
 }

@@ -120,7 +120,7 @@ type quarantineGroup struct {
 // A VPC that starts and stops guests all day thus has about keepAfterEdit fields, which never push out those of a
 // prune. A VPC that shrinks has room for all that it has lost, even if the guests were deleted one by one.
 func (r release) maxNewerReleases(now time.Time, size int) int {
-	if now.Sub(time.Unix(r.time, 0)) > maxReleaseAge {
+	if r.time < now.Unix()-int64(maxReleaseAge/time.Second) {
 		return keepAfterEdit
 	}
 	return max(r.keep, keepAfterEdit) + max(r.vpcSize-size, 0)
@@ -176,6 +176,7 @@ func (b *Batch) writeReleased(before *model.Graph) {
 		template.keep = keepAfterApply
 	}
 
+	b.listEdits = map[model.ID][]string{}
 	grown := map[model.ID]bool{} // the owners of the lists with new fields
 	for _, u := range b.updates {
 		if b.writeHolderField(before, u, template) {
@@ -254,12 +255,14 @@ func (b *Batch) setListField(owner model.ID, name, text string) {
 	key := markerKey(owner)
 	if marker := b.currentEntry(key); marker != nil && marker.field(name) != text {
 		b.editFields(key)[name] = text
+		b.listEdits[owner] = append(b.listEdits[owner], name)
 	}
 }
 
 func (b *Batch) deleteListField(owner model.ID, name string) {
 	if key := markerKey(owner); b.currentEntry(key).field(name) != "" {
 		delete(b.editFields(key), name)
+		b.listEdits[owner] = append(b.listEdits[owner], name)
 	}
 }
 
@@ -271,7 +274,7 @@ func (b *Batch) trimList(owner model.ID) {
 		return
 	}
 	index := b.committedEntry(marker.key).indexReleases()
-	index.update(marker.fields)
+	index.update(marker.fields, b.listEdits[owner])
 	size := b.graph.Count(owner, model.IndexAll)
 
 	quarantined := map[quarantineGroup]int{}

@@ -86,7 +86,8 @@ type Batch struct {
 	refs    []reference    // Finish replaces the tokens in the records to which these point
 	err     error          // Finish returns it
 
-	expectsRevert bool // see ExpectRevert
+	expectsRevert bool                  // see ExpectRevert
+	listEdits     map[model.ID][]string // the fields that writeReleased has edited, by the owner of their list
 }
 
 type reference struct {
@@ -150,8 +151,8 @@ func (b *Batch) currentEntry(key string) *entry {
 func (b *Batch) editFields(key string) map[string]string {
 	if b.pending[key] == nil {
 		e := &entry{key: key, uuid: b.snap.store.rowUUID(key), fields: map[string]string{}}
-		if old := b.currentEntry(key); old != nil {
-			maps.Copy(e.fields, old.fields)
+		if old := b.currentEntry(key); old != nil && old.fields != nil {
+			e.fields = maps.Clone(old.fields)
 		}
 		b.pending[key] = e
 	}
@@ -277,8 +278,12 @@ func (b *Batch) Finish(t *txn.Transaction) error {
 			t.Rows = append(t.Rows, b.snap.store.insertRow(e))
 		case old != nil && e == nil:
 			t.Rows = append(t.Rows, deleteRow(old))
-		case old != nil && !maps.Equal(old.fields, e.fields):
-			t.Entries = append(t.Entries, diffFields(old, e))
+		case old != nil:
+			change := diffFields(old, e)
+			if len(change.Set) == 0 && len(change.Remove) == 0 {
+				continue
+			}
+			t.Entries = append(t.Entries, change)
 			if old.wrongName != nil {
 				t.Rows = append(t.Rows, b.snap.store.restoreName(old))
 			}
@@ -327,18 +332,40 @@ func FindPreconditionScope(name string) (scope string, ok bool) {
 // diffFields changes only the fields that differ, and so preserves concurrently replaced tokens.
 func diffFields(old, e *entry) txn.EntryChange {
 	change := txn.EntryChange{Table: Table, Row: old.uuid, Set: map[string]string{}}
-	for name, value := range e.fields {
-		if previous, ok := old.fields[name]; !ok || previous != value {
+	for _, name := range listChangedFields(old.fields, e.fields) {
+		if value, ok := e.fields[name]; ok {
 			change.Set[name] = value
-		}
-	}
-	for name := range old.fields {
-		if _, ok := e.fields[name]; !ok {
+		} else {
 			change.Remove = append(change.Remove, name)
 		}
 	}
 	slices.Sort(change.Remove)
 	return change
+}
+
+// listChangedFields returns the names of the fields that were added, changed or removed.
+func listChangedFields(before, after map[string]string) (names []string) {
+	removed := len(before)
+	for name, value := range after {
+		previous, existed := before[name]
+		if existed {
+			removed--
+		}
+		if !existed || previous != value {
+			names = append(names, name)
+		}
+	}
+
+	for name := range before {
+		if removed == 0 {
+			break
+		}
+		if _, remains := after[name]; !remains {
+			names = append(names, name)
+			removed--
+		}
+	}
+	return names
 }
 
 // Committed reports whether the database proves that a transaction has committed.

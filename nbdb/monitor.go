@@ -408,6 +408,10 @@ func (c *rowCache) decodeChange(table, uuid string, data []byte) (Change, error)
 		return Change{Old: old, New: group}, nil
 	}
 
+	if copp, ok := toggleCoppIDs(old, decoded.Modify); ok {
+		return Change{Old: old, New: copp}, nil
+	}
+
 	var applied updates.ModelUpdates
 	if err := applied.AddRowUpdate2(c.model, table, uuid, old, update); err != nil {
 		return Change{}, err

@@ -67,7 +67,9 @@ func measureRuleEdits(b *testing.B, path string) []requestCost {
 	f := cost.NewFixture(b, path, withoutNorthd)
 	f.Apply(cost.CloudNetworkSpec + cost.CloudVPC{Attachments: 60, Groups: 3}.YAML())
 	server := f.Serve()
-	newPorts := func(n int) []model.PortRange { return []model.PortRange{{First: uint16(20000 + n), Last: uint16(20000 + n)}} }
+	newPorts := func(n int) []model.PortRange {
+		return []model.PortRange{{First: uint16(20000 + n), Last: uint16(20000 + n)}}
+	}
 
 	stored, err := server.GetOne(b.Context(), model.ID{Kind: model.KindSecurityGroup, VPC: cost.VPC, Name: "group-1"})
 	require.NoError(b, err)

@@ -137,6 +137,10 @@ func insertedColumns(r Row, edges map[string][]string) []txn.ColumnChange {
 }
 
 func updatedColumns(have, want Row, m Managed) []txn.ColumnChange {
+	if reflect.DeepEqual(have, want) { // true for most rows, and much faster than the loop
+		return nil
+	}
+
 	var changes []txn.ColumnChange
 	for _, column := range layoutOf(want).columns {
 		before, partial := m.managedValue(have, want, column)

@@ -3,7 +3,9 @@ package analysis
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/analysis/lint"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -64,13 +66,26 @@ func (c Change) lint(ctx context.Context, v model.View) (diag.Diagnostics, error
 		return nil, nil
 	}
 
-	resources := readPolicyInputs(v, c.VPC, listMembers(v, c.VPC))
+	resources := readPolicyInputs(v, c.VPC, listFirstMembers(v, c.VPC))
 	for _, r := range resources {
 		if _, isMissing := r.MissingRef(v); isMissing && r.Scope() == c.VPC {
 			return nil, nil // a record is corrupt
 		}
 	}
 	return lint.Check(ctx, c.VPC, resources, nil)
+}
+
+// listFirstMembers returns, for each list of security groups, the first attachment by name that has it.
+// A warning about a combination of groups names that attachment, so the others would only cost time.
+func listFirstMembers(v model.View, vpc string) []*model.Resource {
+	first := map[string]*model.Resource{}
+	for _, r := range listMembers(v, vpc) {
+		groups := strings.Join(attachmentSpec(r).SecurityGroups, " ")
+		if other := first[groups]; other == nil || r.Metadata.Name < other.Metadata.Name {
+			first[groups] = r
+		}
+	}
+	return slices.Collect(maps.Values(first))
 }
 
 // identify returns a text that is equal for the same warning before and after a change.

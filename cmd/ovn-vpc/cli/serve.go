@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -233,7 +234,13 @@ func (f *serveFlags) readTLSConfig(*tls.ClientHelloInfo) (*tls.Config, error) {
 	return config, nil
 }
 
+const minServerHeap = 16 << 20
+
 func (a *app) runServe(ctx context.Context, f serveFlags) error {
+	// The garbage collector runs when the heap has doubled, which in a small installation is after almost every request.
+	// These bytes count as live, but are never touched, so the kernel gives them no memory.
+	defer runtime.KeepAlive(make([]byte, minServerHeap))
+
 	log := a.newServiceLogger(f.logFormat)
 	tlsConfig, err := f.newTLSConfig()
 	if err != nil {

@@ -30,7 +30,7 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
 sandbox_packages=(ovn-central)
 demo_packages=("${sandbox_packages[@]}" ovn-host openvswitch-switch iputils-ping ethtool curl)
-packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils nftables)
+packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils nftables libjemalloc2)
 # A test compiles a DNS client with musl. On Debian 13, musl-tools brings no assembler.
 packages+=(musl-tools binutils)
 # busybox-static works too, and conflicts with busybox.

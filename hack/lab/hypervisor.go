@@ -69,7 +69,7 @@ func (h *Hypervisor) listDaemons() []sandbox.Daemon {
 		},
 		{Name: "vswitchd", Program: "ovs-vswitchd", Args: vswitchdArgs, Dir: h.dir, Binaries: h.lab.bin},
 		{Name: "controller", Program: "ovn-controller", Args: []string{remote}, NoUnixctl: true, Dir: h.dir,
-			Binaries: cmp.Or(h.controllerBin, h.lab.bin)},
+			Binaries: cmp.Or(h.controllerBin, h.lab.bin), Preload: h.lab.options.Preload},
 	}
 }
 

@@ -42,7 +42,12 @@ type Options struct {
 	// RoutedNetwork, if set, names a physical network that all hypervisors map to a bridge without a
 	// NIC. They forward packets, and each has a link to an upstream router. See Lab.PlugUpstream.
 	RoutedNetwork string
+	// Preload, if set, is a library that ovn-northd and ovn-controller load first, such as Jemalloc.
+	Preload string
 }
+
+// Jemalloc is the allocator with which the playbook runs ovn-northd and ovn-controller. It needs the package libjemalloc2.
+const Jemalloc = "libjemalloc.so.2"
 
 // Lab is an OVN deployment in network namespaces. A central namespace holds the databases,
 // ovn-northd and the underlay bridge. Each hypervisor and each guest has its own namespace. The
@@ -219,7 +224,8 @@ func (l *Lab) startCentral(ctx context.Context) error {
 		return fmt.Errorf("create underlay bridge: %w", err)
 	}
 	central := l.central
-	l.sandbox, err = sandbox.UpInNetwork(ctx, sandbox.Options{Dir: filepath.Join(l.dir, "central"), Root: l.options.Root}, sandbox.Network{
+	options := sandbox.Options{Dir: filepath.Join(l.dir, "central"), Root: l.options.Root, NorthdPreload: l.options.Preload}
+	l.sandbox, err = sandbox.UpInNetwork(ctx, options, sandbox.Network{
 		RunInNamespace: func(_ string, start func() error) error { return central.runInside(start) },
 		SBListener:     "db:OVN_Southbound,SB_Global,connections",
 	})

@@ -23,6 +23,8 @@ type Daemon struct {
 	Program string
 	// Args follow the PID file, logging and control socket options, which Start adds.
 	Args []string
+	// Preload, if set, is a library for LD_PRELOAD; see ld.so(8).
+	Preload string
 	// NoUnixctl omits the --unixctl option, which ovn-controller 23.03 does not support.
 	NoUnixctl bool
 
@@ -78,6 +80,9 @@ func (d *Daemon) Start(ctx context.Context) error {
 	cmd.Env = os.Environ()
 	for _, name := range []string{"OVN_RUNDIR", "OVS_RUNDIR", "OVN_LOGDIR", "OVS_LOGDIR", "OVN_DBDIR", "OVS_DBDIR"} {
 		cmd.Env = append(cmd.Env, name+"="+d.Dir)
+	}
+	if d.Preload != "" {
+		cmd.Env = append(cmd.Env, "LD_PRELOAD="+d.Preload)
 	}
 
 	if _, err := RunCommand(cmd, d.Program, args); err != nil {

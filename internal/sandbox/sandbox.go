@@ -37,6 +37,8 @@ type Options struct {
 	// NBServers is the number of northbound database servers. The default is 1. More than one form
 	// a Raft cluster (ovsdb(7), "Clustered Database Service Model").
 	NBServers int `json:"nbServers,omitempty"`
+	// NorthdPreload is the Daemon.Preload of ovn-northd.
+	NorthdPreload string `json:"northdPreload,omitempty"`
 }
 
 // Network places the daemons of a sandbox in network namespaces. All fields are optional. Unlike
@@ -240,7 +242,7 @@ func (s *Sandbox) listDaemons() []Daemon {
 		sb.Args = append([]string{"--remote=" + s.network.SBListener}, sb.Args...)
 	}
 	return append(daemons, sb, Daemon{
-		Name: "northd", Program: "ovn-northd", Dir: s.dir, Binaries: s.bin,
+		Name: "northd", Program: "ovn-northd", Dir: s.dir, Binaries: s.bin, Preload: s.options.NorthdPreload,
 		Args: []string{"--ovnnb-db=" + s.NB(), "--ovnsb-db=" + s.SB()},
 		// If ovn-northd starts before a leader is elected, its reconnect backoff delays startup.
 		Prepare: s.waitForLeader,

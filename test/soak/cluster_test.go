@@ -46,9 +46,10 @@ func startCluster(t *testing.T) *cluster {
 	// Debian 12's Open vSwitch aborts under this traffic: see "Userspace datapath" in docs/reference/known-issues.md.
 	require.GreaterOrEqual(t, labtest.Version(t), "25.03", "the soak test needs a newer OVN; run make with OVN=25.03")
 
+	options := lab.Options{Hypervisors: 3, PhysicalNetwork: "physnet1", RoutedNetwork: "routed", Preload: lab.Jemalloc}
 	c := &cluster{
 		program: program.Build(t, "../.."),
-		lab:     labtest.NewTestLab(t, lab.Options{Hypervisors: 3, PhysicalNetwork: "physnet1", RoutedNetwork: "routed"}),
+		lab:     labtest.NewTestLab(t, options),
 		hosts:   map[string]*lab.Guest{},
 	}
 

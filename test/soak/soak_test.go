@@ -55,7 +55,9 @@ func TestRunningClusterLosesNoPacket(t *testing.T) {
 	}
 
 	t.Logf("%s: other tenants make changes for %v", formatTime(time.Now()), half)
+	checkMemory := c.watchMemory(t, half)
 	c.runTenants(t, half)
+	checkMemory()
 	stop()
 	traffic.Wait()
 	t.Log("\n" + formatLosses(streams))

@@ -148,11 +148,29 @@ func (f *fixture) merge(random *rand.Rand, files teamFiles) {
 		queue = queue[1:]
 
 		_, err := f.as(team).tryPruneIn(files[team], sharedVPCs...)
-		if hasErrorType[*api.InvalidError](err) && attempt == 1 {
+		isRejected := hasErrorType[*api.InvalidError](err)
+		areBothRejected := isRejected && attempt == 2 && len(queue) > 0
+		switch {
+		case isRejected && attempt == 1:
 			queue = append(queue, team)
-			continue
+		case areBothRejected:
+			// Each job needs the other. For example, "net" deletes the guest of a port forward that "app" removes,
+			// and "app" forwards a port to a new guest of "net". The teams have to split such a commit.
+			f.deletePortForwards()
+			queue = []string{"net", "app"}
+		default:
+			require.NoError(f.t, err, "the job of %s", team)
 		}
-		require.NoError(f.t, err, "the job of %s", team)
+	}
+}
+
+// deletePortForwards deletes the only resources of "app" that can keep the job of "net" from running.
+func (f *fixture) deletePortForwards() {
+	f.t.Helper()
+	for _, r := range f.export() {
+		if r.Kind == model.KindPortForward {
+			f.delete(r.ID().String())
+		}
 	}
 }
 

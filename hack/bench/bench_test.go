@@ -33,6 +33,7 @@ func BenchmarkTargets(b *testing.B) {
 	b.Run("floatingip", s.measureFloatingIP)
 	b.Run("flows", s.measureFlows)
 	b.Run("hypervisor", s.measureHypervisor)
+	b.Run("failover", s.measureFailover)
 	b.Run("observe", s.measureObserve)
 	b.Run("churn", s.measureChurn)
 	b.Run("apply", s.measureFirstApply)

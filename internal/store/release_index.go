@@ -14,7 +14,7 @@ import (
 
 // releaseIndex is the parsed form of a list.
 type releaseIndex struct {
-	fields      map[string]string // those of the entry; never modified
+	fields      map[string]string // those of the entry, which the index does not modify
 	newestFirst sorted.Tree[*listedRelease]
 	byAddress   sorted.Tree[releasedAddress]
 }
@@ -105,7 +105,7 @@ type releaseCache struct {
 // inheritReleaseCache gives a marker the cache of its previous version. Either may be nil.
 func (e *entry) inheritReleaseCache(previous *entry) {
 	switch {
-	case e == nil:
+	case e == nil, e.releases != nil: // a full snapshot takes entries from the cache, where others are reading them
 	case previous == nil:
 		e.releases = &releaseCache{index: newReleaseIndex()}
 	default:

@@ -58,6 +58,15 @@ func TestReleasedAgreesWithTheFieldsOfEachSnapshot(t *testing.T) {
 	}
 }
 
+func TestSecondSnapshotLeavesAMarkerUnchanged(t *testing.T) {
+	key := markerKey(releasingVPC)
+	marker := withMarker(newSnapshot(Store{}, Selection{All: true}), nil).entry(key)
+	cache := marker.releases
+
+	newSnapshot(Store{}, Selection{}).setEntry(key, marker)
+	require.Same(t, cache, marker.releases)
+}
+
 func TestReleasedParsesOnlyChangedFields(t *testing.T) {
 	fields := map[string]string{}
 	for n := range 6000 {

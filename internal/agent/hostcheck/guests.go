@@ -172,8 +172,10 @@ func (h *host) compareWithBinding(c *check.Result, guest vswitchdb.Interface) {
 	port := logicalPort(guest)
 	macs, exists := h.southbound.macs[port]
 	if !exists {
-		c.AddWarning("create an attachment with this interfaceID, or correct or remove the interface",
-			"interface %s has iface-id %s, but OVN has no such port", guest.Name, port)
+		if !h.isPlug(guest.ExternalIDs) { // the agent removes a plug, after its hook
+			c.AddWarning("create an attachment with this interfaceID, or correct or remove the interface",
+				"interface %s has iface-id %s, but OVN has no such port", guest.Name, port)
+		}
 		return
 	}
 

@@ -301,7 +301,7 @@ func (t *task) plugInterface(ctx context.Context, iface managedInterface, old *p
 		return err
 	}
 
-	// The iface-id makes OVN report the port as up, so it comes last.
+	// The iface-id makes OVN report the port as up, so a new row gets it last.
 	ids, err := t.desiredExternalIDs()
 	if err != nil {
 		return err

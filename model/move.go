@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/ipam"
 	"github.com/ovn-vpc/ovn-vpc/model/iputil"
 )
@@ -99,6 +100,17 @@ func FindMove(id ID, before, after View) (Move, bool) {
 	tier := r.siblingID(KindTier, move.To.Tier)
 	changesIPv6 := hasIPv6(before.Get(tier)) != hasIPv6(after.Get(tier))
 	return move, ChangesTier(old, r) || changesIPv6
+}
+
+// WarnIfNotUndone returns a warning if the state after a rollback has the old tier of a moved guest, but not the guest in it.
+func (m Move) WarnIfNotUndone(state View, guest *Resource) diag.Diagnostics {
+	tier := guest.Spec.(*AttachmentSpec).Tier
+	if tier == m.From.Tier || state.Get(guest.siblingID(KindTier, m.From.Tier)) == nil {
+		return nil
+	}
+	return diag.Diagnostics{guest.FieldWarning("spec.tier",
+		"the guest does not return to tier "+m.From.Tier+", because it has changed since its move",
+		"check its security groups, and then set its tier yourself")}
 }
 
 // Undo returns an attachment with its placement from before the move. It returns r itself if r is nil, or is not as the

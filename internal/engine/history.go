@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/plan"
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
@@ -164,6 +166,8 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 		}
 	}
 
+	r.Gate = warnAboutRemainingGuests(r.Gate, state, log.FirstMoves(target))
+
 	// Delete those that have been created since. Undoing an unconfirmed change always cascades,
 	// because only that change itself can have added their users. For that reason it needs no approval in a protected VPC.
 	for _, current := range model.Structure(snap.Graph, b.vpc) {
@@ -194,6 +198,19 @@ func warnAboutOwnExpectations(gate plan.Gate, vpc string) plan.Gate {
 				found[i].Severity = diag.LevelWarning
 				found[i].Code = "" // with the code, the history could record an override
 				found[i].Fix = ""
+			}
+		}
+		return found
+	}
+}
+
+// warnAboutRemainingGuests returns a gate that also names the moved guests which the target state does not have in their old tier.
+func warnAboutRemainingGuests(gate plan.Gate, state *model.Graph, moves map[model.ID]model.Move) plan.Gate {
+	return func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
+		found := gate(ctx, part, before, after, changed)
+		for _, id := range slices.SortedFunc(maps.Keys(moves), model.CompareIDs) {
+			if guest := state.Get(id); guest != nil && id.Scope() == part.VPC {
+				found = append(found, moves[id].WarnIfNotUndone(state, guest)...)
 			}
 		}
 		return found

@@ -264,8 +264,8 @@ func TestUnconfirmedMoveKeepsItsWayBack(t *testing.T) {
 
 	u := f.applyProvisional(newTier + attachment("vm", "new"))
 	f.requireRejected(attachment("other", "front", "addresses: [10.0.1.5]"), "would prevent a rollback")
-	f.requireRejected(attachment("vm", "new", "addresses: [10.0.3.5]"), "could no longer restore")
-	f.requireRejected(attachment("vm", "back"), "could no longer restore")
+	f.requireRejected(attachment("vm", "new", "addresses: [10.0.3.5]"), "would not move it back")
+	f.requireRejected(attachment("vm", "back"), "would not move it back")
 	f.apply(attachment("vm", "new", "chassis: a"))
 
 	rollBackAsServer(f, *u)
@@ -328,12 +328,14 @@ func TestRollbackLeavesGuestWhoseFilterHasChangedSince(t *testing.T) {
 	f.run("manual", stored, func(t *testing.T, f *fixture) {
 		f.apply(move)
 		f.apply(attachment("vm", "closed"))
-		require.NoError(t, f.tryUndo())
+		result, err := f.Rollback(f.ctx, "shop", api.RollbackOptions{}, api.WaitNone)
+		require.NoError(t, err)
+		require.Contains(t, result.Diagnostics.String(), "the guest does not return to tier front")
 		require.Equal(t, "closed", f.attachment("vm").Tier)
 	})
 	f.run("unconfirmed", stored, func(_ *testing.T, f *fixture) {
 		f.applyProvisional(move)
-		f.requireRejected(attachment("vm", "closed"), "could no longer restore")
+		f.requireRejected(attachment("vm", "closed"), "would not move it back")
 	})
 
 	// The guest of a renamed tier has not left its subnet, so it keeps a later change like any other guest.

@@ -341,7 +341,7 @@ func (sp *scopePlanner) checkRollbackPossible(ctx context.Context, target rollba
 		// A rollback moves a guest back only if it is as the change has left it. It would delete any other guest of a new tier.
 		move := target.moves[c.id]
 		if move.Undo(c.before) != c.before && move.Undo(c.after) == c.after {
-			reject("a rollback could no longer restore its tier, addresses and security groups")
+			reject("the unconfirmed change has moved it, and after this edit a rollback would not move it back")
 			continue
 		}
 

@@ -15,10 +15,11 @@ A rollback is validated like an apply and creates a new revision. It also cancel
 a change that awaits confirmation. A second rollback undoes the first; use --to to
 go further back. On a terminal, the command shows the plan and asks first.
 
-A guest that an undone revision has moved to another tier moves back. Otherwise,
-attachments and floating IPs are not rolled back. If the rollback would delete
-their tier, security group or gateway, it is rejected (exit code 3) unless
---cascade is set. See "ovn-vpc delete --help" for its effect on a group's members.
+A guest that an undone revision has moved to another tier moves back, unless it
+has changed since; the plan then warns. Apart from that, attachments and floating
+IPs are not rolled back. If the rollback would delete their tier, security group
+or gateway, it is rejected (exit code 3) unless --cascade is set.
+See "ovn-vpc delete --help" for its effect on a group's members.
 In a VPC with spec.deletionProtection, a rollback that moves guests, or whose --cascade
 deletes such resources or releases public addresses, is rejected unless you answer
 the question or set --yes.

@@ -234,6 +234,7 @@ func (f *serveFlags) readTLSConfig(*tls.ClientHelloInfo) (*tls.Config, error) {
 	return config, nil
 }
 
+// minServerHeap is added to the size at which the server collects garbage.
 const minServerHeap = 16 << 20
 
 func (a *app) runServe(ctx context.Context, f serveFlags) error {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/ovn-vpc/ovn-vpc/internal/store"
 	"github.com/ovn-vpc/ovn-vpc/model"
@@ -163,6 +164,16 @@ func (l *Log) Errorf(format string, args ...any) error {
 func (l *Log) PendingMoves() map[model.ID]model.Move {
 	versions, _ := decompress(l.previous[l.Newest().Number-l.Unconfirmed.Number]) // BeforePending has decoded them
 	return l.listMoves(versions)
+}
+
+// FirstMoves returns the earliest recorded move of each guest after a revision. StateAt must have succeeded for it.
+func (l *Log) FirstMoves(number int) map[model.ID]model.Move {
+	moves := map[model.ID]model.Move{}
+	for _, previous := range l.previous[:l.Newest().Number-number] {
+		versions, _ := decompress(previous) // StateAt has decoded them
+		maps.Copy(moves, l.listMoves(versions))
+	}
+	return moves
 }
 
 func (l *Log) listMoves(versions map[string]storedVersion) map[model.ID]model.Move {

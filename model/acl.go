@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
 	"github.com/ovn-vpc/ovn-vpc/model/internal/fieldpath"
@@ -41,12 +42,23 @@ type ACLSpec struct {
 //	checkFields        Resource.FinishDecoding, Resource.Check
 //	refs               Resource.Refs
 //	validateRelations  Validator.Validate
+//	nextState          Resource.UpdateState
 //	withoutRef         Resource.Detach
 //	status             Resource.Status
 var (
 	_ detacher       = (*ACLSpec)(nil)
+	_ stateKeeper    = (*ACLSpec)(nil)
 	_ statusReporter = (*ACLSpec)(nil)
 )
+
+// nextState notes when the ACL begins to track connections.
+func (s *ACLSpec) nextState(r *Resource, before, _ View, _ bool, now time.Time) State {
+	state := r.State
+	if old := WithoutPreconditions(before).Get(r.ID()); old != nil && old.Spec.(*ACLSpec).Stateless && !s.Stateless {
+		state.StatefulSince = now.UTC()
+	}
+	return state
+}
 
 // ACLDefaults holds the actions for traffic that matches no rule.
 type ACLDefaults struct {

@@ -43,6 +43,8 @@ type State struct {
 	// MovedGateways has the gateways of a tier to which a document has moved the router of an existing subnet.
 	MovedGateways []netip.Addr `json:"movedGateways,omitempty"`
 
+	// StatefulSince is when a stateless ACL became stateful, or when a tier exchanged a stateless ACL for a stateful one.
+	StatefulSince time.Time `json:"statefulSince,omitzero"`
 	// RecordingSince is when a VPC's spec.logConnections became true. It also tells the recording from
 	// that of an earlier VPC with the same name.
 	RecordingSince time.Time `json:"recordingSince,omitzero"`

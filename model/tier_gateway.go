@@ -103,13 +103,22 @@ func (r *Resource) KeepRenamedGateways(stored View) *Resource {
 	return r
 }
 
-// nextState updates State.MovedGateways. A move to the default does not count. Resource.UpdateState calls this hook.
-func (s *TierSpec) nextState(r *Resource, before, _ View, _ bool, _ time.Time) State {
+// nextState updates State.StatefulSince, and State.MovedGateways, for which a move to the default does not count.
+// Resource.UpdateState calls this hook.
+func (s *TierSpec) nextState(r *Resource, before, after View, _ bool, now time.Time) State {
 	state := r.State
 	state.MovedGateways = nil
 	old := WithoutPreconditions(before).Get(r.ID()) // a write of the tier already depends on its record
 	if old == nil {
 		return state
+	}
+
+	isStateless := func(v View, tier *Resource) bool {
+		acl := ACLOf(WithoutPreconditions(v), tier)
+		return acl != nil && acl.Stateless
+	}
+	if isStateless(before, old) && !isStateless(after, r) {
+		state.StatefulSince = now.UTC()
 	}
 
 	previous := old.Spec.(*TierSpec)

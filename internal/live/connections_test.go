@@ -249,3 +249,35 @@ func TestCoverageNoticesThatAllGuestsHaveMoved(t *testing.T) {
 	require.Contains(t, coverage.Gaps, api.NewGap(api.GapMoved, []string{"web-1"}, minute(20)))
 	require.Equal(t, minute(20), coverage.CompleteSince)
 }
+
+func TestCoverageRemembersTiersThatTrackedLess(t *testing.T) {
+	answers := map[string]api.AgentConnections{"hv1": {Ports: []api.AgentPortConnections{{Datapath: "web", Attachment: "web-1", Since: minute(10)}}}}
+	describe := func(p *placement) api.Coverage {
+		return describeCoverage(p, answers, p.findRecordingStarts(answers), nil, minute(40))
+	}
+	group := model.Placeholder(model.ID{Kind: model.KindSecurityGroup, Name: "first"}).WithSpec(&model.SecurityGroupSpec{})
+
+	p := newTestPlacement(t)
+	group.Metadata.VPC = p.vpc
+	group.CreationTime = minute(20)
+	p.graph.Put(group)
+	require.Contains(t, describe(p).Gaps, api.NewGap(api.GapUntracked, []string{"app", "web"}, minute(20)))
+	require.Equal(t, minute(20), describe(p).CompleteSince)
+
+	// The tier "log" becomes stateful, either with its ACL or by getting another.
+	for _, kind := range []model.Kind{model.KindACL, model.KindTier} {
+		p := newTestPlacement(t)
+		before := p.graph.Clone()
+		tier := before.Get(model.ID{Kind: model.KindTier, VPC: p.vpc, Name: "log"})
+		spec := *tier.Spec.(*model.TierSpec)
+		written := before.Get(model.ID{Kind: model.KindACL, VPC: p.vpc, Name: spec.ACL}).WithSpec(&model.ACLSpec{})
+		if kind == model.KindTier {
+			spec.ACL = "default-allow"
+			written = tier.WithSpec(&spec)
+		}
+
+		p.graph.Put(written)
+		p.graph.Put(written.UpdateState(before, p.graph, false, minute(30)))
+		require.Contains(t, describe(p).Gaps, api.NewGap(api.GapUntracked, []string{"log"}, minute(30)), kind)
+	}
+}

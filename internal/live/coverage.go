@@ -56,7 +56,7 @@ func describeCoverage(
 	}
 
 	coverage.Since = p.findCoverageStart(answers, now)
-	pastGaps := listPastGaps(coverage.Since, answers, recordedSince)
+	pastGaps := p.listPastGaps(coverage.Since, answers, recordedSince)
 	coverage.Gaps = append(coverage.Gaps, pastGaps...)
 
 	// While the connections of a chassis are missing, the list is not complete for any time.
@@ -104,14 +104,16 @@ func findCompleteSince(start time.Time, recordedSince map[string]time.Time, past
 }
 
 // listPastGaps returns the gaps that have ended after start. There is at most one for each reason, which
-// lasts until the last of its attachments or chassis was recorded again.
-func listPastGaps(start time.Time, answers map[string]api.AgentConnections, recordedSince map[string]time.Time) (gaps []api.Gap) {
+// lasts until the last of its tiers, attachments or chassis was recorded again.
+func (p *placement) listPastGaps(start time.Time, answers map[string]api.AgentConnections, recordedSince map[string]time.Time) (gaps []api.Gap) {
 	add := func(reason api.GapReason, endsByName map[string]time.Time) {
 		if len(endsByName) > 0 {
 			until := slices.MaxFunc(slices.Collect(maps.Values(endsByName)), time.Time.Compare)
 			gaps = append(gaps, api.NewGap(reason, slices.Sorted(maps.Keys(endsByName)), until))
 		}
 	}
+
+	add(api.GapUntracked, p.findTrackingStarts(start))
 
 	// A guest that has arrived late may have left its earlier connections on another chassis.
 	arrivals := map[string]time.Time{}
@@ -133,6 +135,33 @@ func listPastGaps(start time.Time, answers map[string]api.AgentConnections, reco
 		add(reason, ends)
 	}
 	return gaps
+}
+
+// findTrackingStarts returns the times at which tiers began to track more connections, if that was after start and their creation.
+func (p *placement) findTrackingStarts(start time.Time) map[string]time.Time {
+	// The oldest of these resources has turned on the tracking inside tiers. If it has replaced another, the time is too late.
+	var created []time.Time
+	for _, kind := range []model.Kind{model.KindSecurityGroup, model.KindLoadBalancer, model.KindPortForward} {
+		for _, r := range model.List(p.graph, p.vpc, kind) {
+			created = append(created, r.CreationTime)
+		}
+	}
+	var inTierSince time.Time
+	if len(created) > 0 {
+		inTierSince = slices.MinFunc(created, time.Time.Compare)
+	}
+
+	starts := map[string]time.Time{}
+	for _, tier := range model.List(p.graph, p.vpc, model.KindTier) {
+		since := later(inTierSince, tier.State.StatefulSince)
+		if acl := p.graph.Get(model.ID{Kind: model.KindACL, VPC: p.vpc, Name: tier.Spec.(*model.TierSpec).ACL}); acl != nil {
+			since = later(since, acl.State.StatefulSince)
+		}
+		if since.After(later(start, tier.CreationTime)) && !model.ACLOf(p.graph, tier).Stateless {
+			starts[tier.Metadata.Name] = since
+		}
+	}
+	return starts
 }
 
 // listOngoingGaps returns the gaps in which connections are still missing.

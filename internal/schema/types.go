@@ -42,7 +42,7 @@ var enumValues = sync.OnceValue(func() map[reflect.Type][]string {
 	addEnum(m, api.ActionCreate, api.ActionUpdate, api.ActionDelete, api.ActionRepair, api.ActionDependent)
 	addEnum(m, api.LossRateLimit, api.LossOverflow, api.LossInterrupted)
 	addEnum(m, api.ConnectionFailed, api.ConnectionUnconfirmed, api.ConnectionEstablished)
-	addEnum(m, api.GapStateless, api.GapInTier, api.GapStopped, api.GapMoved, api.GapOutdated,
+	addEnum(m, api.GapStateless, api.GapInTier, api.GapUntracked, api.GapStopped, api.GapMoved, api.GapOutdated,
 		api.GapInterrupted, api.GapUnansweredDropped, api.GapFull)
 	addEnum(m, api.WaitNone, api.WaitSB, api.WaitHV)
 	addEnum(m, api.DriftMissing, api.DriftChanged, api.DriftOrphan, api.DriftUnreadable, api.DriftUnmanaged)

@@ -142,7 +142,7 @@ func (c Coverage) ListWarnings() (warnings []string) {
 
 // Gap describes connections that the agents cannot have recorded.
 type Gap struct {
-	Reason  GapReason `json:"reason" doc:"stateless: tiers track nothing. in-tier: tiers do not track the traffic between their own guests. stopped: attachments are on no hypervisor. moved: attachments have started or moved since the recording began. outdated: attachments or services have other addresses than in some connections. interrupted: agents did not record for a time. unanswered-dropped: agents reached their limit, and dropped connections without an answer. full: they dropped established connections too."`
+	Reason  GapReason `json:"reason" doc:"stateless: tiers track nothing. in-tier: tiers do not track the traffic between their own guests. untracked: tiers had one of those two gaps earlier. stopped: attachments are on no hypervisor. moved: attachments have started or moved since the recording began. outdated: attachments or services have other addresses than in some connections. interrupted: agents did not record for a time. unanswered-dropped: agents reached their limit, and dropped connections without an answer. full: they dropped established connections too."`
 	Names   []string  `json:"names" doc:"The tiers, attachments, former addresses of services or hypervisors, sorted."`
 	Until   time.Time `json:"until,omitzero" doc:"The time after which no connection is missing for this reason. Absent if connections are still missing."`
 	Message string    `json:"message" doc:"The same as a sentence."`
@@ -155,6 +155,7 @@ type GapReason string
 const (
 	GapStateless         GapReason = "stateless"          // tiers
 	GapInTier            GapReason = "in-tier"            // tiers
+	GapUntracked         GapReason = "untracked"          // tiers
 	GapStopped           GapReason = "stopped"            // attachments
 	GapMoved             GapReason = "moved"              // attachments
 	GapOutdated          GapReason = "outdated"           // attachments, and the former addresses of services
@@ -176,6 +177,8 @@ func NewGap(reason GapReason, names []string, until time.Time) Gap {
 	case GapInTier:
 		gap.Message = fmt.Sprintf("connections inside a tier (%s) are not tracked, because the VPC has no security group, "+
 			"load balancer or port forward", list)
+	case GapUntracked:
+		gap.Message = fmt.Sprintf("tiers (%s) did not track all connections at first, so some from before %s may be missing", list, end)
 	case GapStopped:
 		gap.Message = fmt.Sprintf("no guest is running for %s, so earlier connections may be missing", list)
 	case GapMoved:

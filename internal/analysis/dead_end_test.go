@@ -58,6 +58,15 @@ func TestPrivateAddressIsNotReachedThroughTheInternet(t *testing.T) {
 	}
 }
 
+func TestOneWayTrafficDoesNotComeFromAPrivateAddressOnTheInternet(t *testing.T) {
+	spec := networkDocument("net", publicSubnets+`, routablePrefixes: ["2001:db8:1::/48"]`) + callerSpec +
+		expectation("shop", "syslog", `from: "fd00:2::10", to: web-1, traffic: udp/514, expect: allow`)
+	verified, err := offlineAnalyzer().Verify(t.Context(), loadSpec(t, spec), "shop")
+	require.NoError(t, err)
+	require.False(t, verified.Expectations[0].Holds)
+	require.Contains(t, verified.Expectations[0].Problem, "fd00:2::10 is a private address")
+}
+
 func TestExpectationToAPeerFailsUntilThePeeringIsBack(t *testing.T) {
 	f := newFixture(t)
 	consent := document("Peering", "bank", "to-shop", "peer: shop")

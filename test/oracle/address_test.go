@@ -33,7 +33,7 @@ func TestVerifyAndReachAgreeWithOracleOnAddresses(t *testing.T) {
 func (f *fixture) checkVerdicts(p oracle.Packet, answer oracle.Answer, seen coverage) {
 	allow := f.verify(p.Src.String(), p.Dst.String(), p, model.Allow)
 	works := answer.SatisfiesAllow()
-	lacksReceiver := f.actual.LacksHolder(p) || f.isFreePoolAddress(p.Dst) || answer.LeavesForDeadEnd(p)
+	lacksReceiver := f.actual.LacksHolder(p) || f.isFreePoolAddress(p.Dst) || answer.MeetsDeadEnd(p)
 	if lacksReceiver || answer.LosesHandshake(p) || answer.LacksReturnRoute(p) {
 		works = oracle.Bound{}
 	}

@@ -41,9 +41,12 @@ func (v *VPC) IsDeadEnd(a netip.Addr) bool {
 	return !slices.ContainsFunc(e.gateway.allSubnets, func(p netip.Prefix) bool { return p.Addr().Is4() == a.Is4() && isPrivate(p.Addr()) })
 }
 
-// LeavesForDeadEnd reports whether a packet for such an address leaves through a gateway on one of its regular paths.
-func (a Answer) LeavesForDeadEnd(p Packet) bool {
-	return slices.ContainsFunc(a.Regular, func(path Path) bool { return path.Exit != nil && path.Exit.VPC.IsDeadEnd(p.Dst) })
+// MeetsDeadEnd reports whether a packet for or from such an address passes a gateway on one of its regular paths.
+func (a Answer) MeetsDeadEnd(p Packet) bool {
+	return slices.ContainsFunc(a.Regular, func(path Path) bool {
+		comesFromDeadEnd := path.Sender == nil && path.Entry != nil && path.Entry.VPC.IsDeadEnd(p.Src)
+		return comesFromDeadEnd || path.Exit != nil && path.Exit.VPC.IsDeadEnd(p.Dst)
+	})
 }
 
 func (p Packet) needsHandshake() bool {
@@ -88,8 +91,7 @@ func (a Answer) LacksReturnRoute(p Packet) bool {
 
 	return slices.ContainsFunc(a.Regular, func(path Path) bool {
 		if path.Sender == nil {
-			// A gateway accepts only the sources that are routed to it, but that route may lead nowhere.
-			return path.Entry != nil && path.Entry.VPC.IsDeadEnd(p.Src)
+			return false // a gateway accepts only the sources that are routed to it
 		}
 
 		home := path.Sender.Tier.VPC

@@ -36,6 +36,7 @@ type resolution struct {
 
 	loss      string // why traffic is lost regardless of rules
 	replyLoss string // set for a source address if no route leads the replies back to one of its endpoints
+	deadEnd   string // set for a source address that no host behind its gateway can have
 	problem   string // why the endpoint is invalid
 	vacancy   string // set for a security group without enabled members, about which any expectation holds
 
@@ -149,6 +150,7 @@ func (p *Policy) resolveSource(addr netip.Addr) resolution {
 		if i == 0 {
 			r.loss = found.loss
 			r.replyLoss = found.replyLoss
+			r.deadEnd = found.deadEnd
 		}
 		if entry.Owner != returnRoute.Owner && len(found.endpoints) > 0 {
 			r.replyLoss = fmt.Sprintf("the replies to %s do not cross the peering, because %s takes them", addr, returnRoute.Owner.ID())
@@ -206,7 +208,7 @@ func (p *Policy) resolveEntry(entry model.RouteEntry, addr netip.Addr, role Role
 	case model.RouteExternalNetwork, model.RouteGateway, model.RouteBlocked, model.RouteUnused:
 		// findConnections decides whether a gateway carries the traffic.
 		if reason := p.table.ExplainDeadEnd(addr); reason != "" && role == Source {
-			return resolution{endpoints: []*endpoint{e}, replyLoss: "the replies are lost: " + reason}
+			return resolution{endpoints: []*endpoint{e}, deadEnd: reason}
 		}
 	}
 	return resolution{endpoints: []*endpoint{e}}

@@ -155,6 +155,9 @@ func (p *Policy) verifyAllowed(ctx context.Context, v *verdict, from, to resolut
 			lose(wanted, problem)
 		}
 	}
+	if from.deadEnd != "" {
+		lose(wanted, from.deadEnd)
+	}
 	if handshakes := wanted.Intersect(listHandshakes()); from.replyLoss != "" && !handshakes.Empty() {
 		lose(handshakes, from.replyLoss)
 	}

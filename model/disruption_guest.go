@@ -226,16 +226,16 @@ func (t Transition) listDisconnections(g guest) []Disruption {
 			"the running guest is disconnected until its interface has the new ID"))
 	}
 
-	if g.old.isMovedWithoutMigration(g.new) {
+	if g.old.IsMovedWithoutMigration(g.new) {
 		found = append(found, t.warn("spec.chassis", "for a live migration, set spec.migratingTo instead",
 			"the running guest is disconnected unless it runs on %s", g.new.Chassis))
 	}
 	return t.keepIfRunning(found, g.attachment)
 }
 
-// isMovedWithoutMigration reports whether the next version of an attachment requires a chassis that this version
+// IsMovedWithoutMigration reports whether the next version of an attachment requires a chassis that this version
 // does not name. A plan does not know where the guest runs, so the guest may be on that chassis already.
-func (s *AttachmentSpec) isMovedWithoutMigration(next *AttachmentSpec) bool {
+func (s *AttachmentSpec) IsMovedWithoutMigration(next *AttachmentSpec) bool {
 	if s.Chassis == "" && next.MigratingTo != "" {
 		return false // the first step of a migration names the guest's present chassis
 	}

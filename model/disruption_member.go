@@ -57,7 +57,7 @@ func (t Transition) findPortRelease(old *AttachmentSpec) (field string, isReleas
 		return "spec.interfaceID", true
 	case s.Addresses[0] != old.Addresses[0]: // the first address identifies the port's row
 		return "spec.addresses", true
-	case old.isMovedWithoutMigration(s):
+	case old.IsMovedWithoutMigration(s):
 		return "spec.chassis", true
 	}
 	return "", false

@@ -76,14 +76,14 @@ func CheckGaps(ctx context.Context, c Change, recorded *api.ConnectionList) diag
 		{c.selectTiersWithGuests(recorded.Coverage, api.GapInTier, 2), "the unrecorded traffic inside tiers (%s)", c.sparesNeighbors},
 	}
 	gaps = slices.DeleteFunc(gaps, func(g gap) bool { return len(g.tiers) == 0 })
-	if len(gaps) == 0 {
-		return nil
-	}
+	recordedGuests := listRecordedGuests(recorded)
 
 	var found diag.Diagnostics
 	for _, e := range c.addBackendEdits(c.listEdits()) {
 		if i := slices.IndexFunc(gaps, func(g gap) bool { return !g.isSparedBy(e, g.tiers) }); i >= 0 {
-			found = append(found, c.refuseEdit(e, gaps[i]))
+			found = append(found, c.refuseEdit(e, fmt.Sprintf(gaps[i].traffic, diag.Abbreviate(gaps[i].tiers))))
+		} else if traffic := c.describeRewiredTraffic(e, recordedGuests); traffic != "" {
+			found = append(found, c.refuseEdit(e, traffic))
 		}
 	}
 	if len(found) == 0 && len(stateless) > 0 {
@@ -139,6 +139,12 @@ type edit struct {
 
 func (e edit) isUpdate() bool { return e.before != nil && e.after != nil }
 
+// without returns the edit as if some fields had stayed the same.
+func (e edit) without(fields ...string) edit {
+	e.fields = slices.DeleteFunc(slices.Clone(e.fields), func(name string) bool { return slices.Contains(fields, name) })
+	return e
+}
+
 func (e edit) changesOnly(fields ...string) bool {
 	return !slices.ContainsFunc(e.fields, func(name string) bool { return !slices.Contains(fields, name) })
 }
@@ -168,8 +174,7 @@ func (c Change) listEdits() (edits []edit) {
 		e := edit{id: id, before: c.Before.Get(id), after: c.After.Get(id)}
 		e.fields = listChangedFields(e.before, e.after)
 		if !e.isListedIn(inertFields) {
-			e.fields = slices.DeleteFunc(e.fields, func(name string) bool { return slices.Contains(inertFields[id.Kind], name) })
-			edits = append(edits, e)
+			edits = append(edits, e.without(inertFields[id.Kind]...))
 		}
 	}
 	return edits
@@ -354,8 +359,8 @@ func (c Change) checkStatelessRules(ctx context.Context, tiers []string) (found 
 	return found
 }
 
-func (c Change) refuseEdit(e edit, g gap) diag.Diagnostic {
-	effect := " can affect " + fmt.Sprintf(g.traffic, diag.Abbreviate(g.tiers))
+func (c Change) refuseEdit(e edit, traffic string) diag.Diagnostic {
+	effect := " can affect " + traffic
 	switch {
 	case c.isInPeer(e.id): // the caller may not be allowed to view the resource
 		return c.reportUnverified(nil, "", "the change of the peer "+e.id.Scope()+effect)

@@ -61,7 +61,7 @@ func (op *operation) checkConnections(ctx context.Context, part *api.VPCPlan, ch
 
 	list := op.connections[part.VPC]
 	switch {
-	case list == nil && !change.AffectsReach():
+	case list == nil && !change.AffectsReach() && !change.RewiresNetwork():
 		return nil
 	case list == nil: // an external network affects a VPC that is not in the input
 		return diag.Diagnostics{op.reportUnchecked(part.VPC)}

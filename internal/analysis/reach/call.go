@@ -24,16 +24,13 @@ import (
 // between some tiers and the public gateway through a next hop, such as a firewall. A "loss" is a sentence that says
 // why packets are lost whatever the rules. The type connection is one leg of a path, not a recorded api.Connection.
 
-// assumedClientPort stands for the source port of a recorded connection, which is not kept. It is in
-// the ephemeral ranges of Linux and of RFC 6335.
-const assumedClientPort = 50000
-
 // call is a recorded connection as its client has opened it, before destination NAT. It does not say who
 // has received the connection, because the next one can take another path.
 type call struct {
 	client, server api.ConnectionEndpoint // without attachments and tiers
 	packet         traffic.Packet
 	serverPort     uint16 // after destination NAT
+	clientPort     uint16 // a guess, because it is not recorded; see listClientPorts
 	isProxied      bool   // assume that the next hop of a tier route answers or masquerades the call
 	// oneWayPeer names the client's VPC if the client is behind a peering, and a more specific route takes its replies.
 	oneWayPeer string
@@ -398,7 +395,7 @@ func (e *callEvaluator) judgePath(c call, from, to *endpoint, legs []connection)
 		}
 
 		// Stateful rules allow all replies.
-		reply := buildReply(request)
+		reply := buildReply(request, c.clientPort)
 		if leg.to.acl != nil && leg.to.acl.stateless {
 			path.replyBy = appendNew(path.replyBy, e.listDenials(leg.to, model.Egress, client, reply))
 		}
@@ -426,11 +423,39 @@ func appendNew(list, more []api.Decision) []api.Decision {
 	return list
 }
 
-func buildReply(request traffic.Packet) traffic.Packet {
+// listClientPorts returns one port for each range of the usual client ports that all stateless ACLs treat alike.
+func listClientPorts(policies ...*Policy) []uint16 {
+	ports := []uint16{firstClientPort}
+	for _, p := range policies {
+		for _, acl := range p.acls {
+			if !acl.stateless {
+				continue
+			}
+			for _, rule := range acl.rules {
+				for _, match := range rule.traffic.Matches() {
+					for _, r := range match.Ports {
+						ports = appendClientPort(appendClientPort(ports, r.First), r.Last+1)
+					}
+				}
+			}
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
+}
+
+func appendClientPort(ports []uint16, port int) []uint16 {
+	if port < firstClientPort || port > lastClientPort {
+		return ports
+	}
+	return append(ports, uint16(port))
+}
+
+func buildReply(request traffic.Packet, clientPort uint16) traffic.Packet {
 	reply := request
 	icmp, replyTypes := icmpReplyTypes(request.Family)
 	if traffic.HasPorts(request.Protocol) {
-		reply.Port = assumedClientPort
+		reply.Port = clientPort
 	} else if request.Protocol == icmp {
 		reply.Type = replyTypes[request.Type]
 	}

@@ -30,6 +30,7 @@ import (
 // addresses or ports, or if an endpoint is merged from many addresses, the loss of one possibility is enough.
 func FindDenied(ctx context.Context, before, after *Policy, connections []api.Connection) ([]api.DeniedConnection, error) {
 	c := recordedChecker{before: newCallEvaluator(ctx, before), after: newCallEvaluator(ctx, after), denials: map[call][]denial{}}
+	c.clientPorts = listClientPorts(before, after)
 	denied := []api.DeniedConnection{}
 	for _, recorded := range connections {
 		found := c.listDenials(recorded)
@@ -81,6 +82,7 @@ func joinNames(decisions []api.Decision) string {
 // recordedChecker compares two policies for single connections.
 type recordedChecker struct {
 	before, after *callEvaluator
+	clientPorts   []uint16
 	// denials caches the results of checkCall. A call to a load balancer is recorded once for each backend.
 	denials map[call][]denial
 }
@@ -91,7 +93,18 @@ func (c recordedChecker) listDenials(recorded api.Connection) []denial {
 		return nil
 	}
 
+	for _, port := range c.clientPorts {
+		if found := c.listDenialsFromPort(recorded, port); len(found) > 0 {
+			return found
+		}
+	}
+	return nil
+}
+
+// listDenialsFromPort is listDenials for a client that uses one port.
+func (c recordedChecker) listDenialsFromPort(recorded api.Connection, clientPort uint16) []denial {
 	for _, call := range c.before.listCalls(recorded) {
+		call.clientPort = clientPort
 		if _, isChecked := c.denials[call]; !isChecked {
 			c.denials[call] = c.checkCall(call)
 		}
@@ -110,6 +123,7 @@ func (c recordedChecker) listDenials(recorded api.Connection) []denial {
 		return nil
 	}
 	call := c.before.newCall(recorded)
+	call.clientPort = clientPort
 	if found := c.compareResults(call, c.before.evaluateForwarding(call, hop), c.after.evaluateForwarding(call, hop)); len(found) > 0 {
 		return found
 	}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -69,9 +70,10 @@ type Server struct {
 	hub           *watch.Hub
 	authenticator *auth.Authenticator
 
-	driftLoop     *reconcile.Loop
-	failoverLoop  *failover.Loop
-	probeInterval time.Duration
+	driftLoop       *reconcile.Loop
+	failoverLoop    *failover.Loop
+	probeInterval   time.Duration
+	hasNorthdFailed atomic.Bool // in the last probe
 
 	recorder *metrics.Recorder
 	registry *prometheus.Registry
@@ -189,6 +191,7 @@ func (s *Server) monitorLiveness(ctx context.Context) {
 }
 
 func (s *Server) recordProbe(report probe.LivenessReport) {
+	s.hasNorthdFailed.Store(report.Northd.State == health.NorthdFailed)
 	s.recorder.Probed(report)
 	s.failoverLoop.Probed(report)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -11,8 +12,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab/labtest"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model"
+	"github.com/ovn-vpc/ovn-vpc/server"
 	"github.com/ovn-vpc/ovn-vpc/server/internal/servertest"
 	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
@@ -28,6 +31,22 @@ func TestLostSouthboundDatabaseImprovesNoState(t *testing.T) {
 			t.Cleanup(func() { require.NoError(t, s.Signal(context.Background(), "sb", syscall.SIGCONT)) })
 		})
 	})
+}
+
+func TestSouthboundDatabaseIsStaleWithoutNorthd(t *testing.T) {
+	t.Parallel()
+	testflag.FullOnly(t) // a probe takes several seconds to give up
+	box := labtest.NewTestSandbox(t, sandbox.Options{})
+	f := startServer(t, box, server.Options{Insecure: true, ProbeInterval: time.Second})
+	waitFor := func(state string) {
+		hasState := func() bool { return strings.Contains(f.request("GET", "/v1/southbound", "").text, `"`+state+`"`) }
+		require.Eventually(t, hasState, testflag.Scale(2*time.Minute), 100*time.Millisecond, state)
+	}
+
+	require.NoError(t, box.Stop(t.Context(), "northd"))
+	waitFor("stale")
+	require.NoError(t, box.Start(t.Context()))
+	waitFor("available")
 }
 
 func readStatus[Status any](f *fixture, path string) Status {

@@ -55,6 +55,9 @@ func (s *Server) addStatusRoutes(routes *router) {
 		problems:    problemStatuses(),
 		handle: func(c *requestContext) (*response, error) {
 			status := api.SouthboundStatus{State: s.engine.Prober().ReadSouthboundState(c)}
+			if status.State == api.SouthboundAvailable && s.hasNorthdFailed.Load() {
+				status.State = api.SouthboundStale
+			}
 			return &response{status: http.StatusOK, body: status}, nil
 		},
 	})

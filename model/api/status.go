@@ -26,7 +26,7 @@ type Chassis struct {
 
 // SouthboundStatus says whether a server can read the southbound database.
 type SouthboundStatus struct {
-	State SouthboundState `json:"state" enum:"available,unavailable,unconfigured" doc:"While the database is unavailable, the states of resources are unknown. It is unconfigured if the server runs without --sb."`
+	State SouthboundState `json:"state" enum:"available,stale,unavailable,unconfigured" doc:"While the database is unavailable, the states of resources are unknown. It is stale if it answers, but ovn-northd has failed in the server's last probe. It is unconfigured if the server runs without --sb."`
 }
 
 // SouthboundState is whether the southbound database answers.
@@ -35,6 +35,7 @@ type SouthboundState string
 // The values of SouthboundState.
 const (
 	SouthboundAvailable    SouthboundState = "available"
+	SouthboundStale        SouthboundState = "stale"
 	SouthboundUnavailable  SouthboundState = "unavailable"
 	SouthboundUnconfigured SouthboundState = "unconfigured"
 )

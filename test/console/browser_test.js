@@ -688,6 +688,13 @@ scenario(
   tokens.tenant,
 );
 
+scenario("a banner says that ovn-northd has failed", "#/vpcs/shop/topology", async (page) => {
+  await page.route("**/v1/southbound", (route) => route.fulfill({ json: { state: "stale" } }));
+  await page.reload();
+  await see(page.locator(".banner"), "ovn-northd has failed");
+  await see(page.locator(".tabs .badge.bad"), "changes wait");
+});
+
 scenario("console recovers from a server restart", "#/vpcs/shop/topology", async (page) => {
   await card(page, "Tier cache").waitFor();
   await server.kill();

@@ -135,12 +135,12 @@ export const useReady = (options?: { refetchInterval: number }) =>
     ...options,
   });
 
-/** useSouthboundLost reports whether the server has a southbound database that it cannot read. */
-export function useSouthboundLost(options?: { refetchInterval: number }) {
+/** useSouthboundState returns whether the server can read the southbound database, and whether that is up to date. */
+export function useSouthboundState(options?: { refetchInterval: number }) {
   const { data } = useQuery({
     queryKey: ["southbound"],
     queryFn: () => unwrap(client.GET("/v1/southbound", { signal: AbortSignal.timeout(readyTimeoutMs) })),
     ...options,
   });
-  return data?.state === "unavailable";
+  return data?.state;
 }

@@ -3,7 +3,7 @@ import { QueryClientProvider } from "@tanstack/react-query";
 import "@xyflow/react/dist/base.css";
 import { Component, useEffect, useRef, useState, type ReactNode } from "react";
 import { createRoot } from "react-dom/client";
-import { ApiError, client, queryClient, unauthenticatedEvent, useApi, useReady, useSouthboundLost } from "./api";
+import { ApiError, client, queryClient, unauthenticatedEvent, useApi, useReady, useSouthboundState } from "./api";
 import { href, useRoute, useTitle } from "./route";
 import { forgetInput, hasToken, reloadAfterRestore, setToken } from "./session";
 import "./style.css";
@@ -87,14 +87,22 @@ function ConnectionBanner() {
   );
 }
 
-/** SouthboundBanner warns while failures cannot be seen, and reloads all data afterwards. */
+/** SouthboundBanner warns while failures cannot be seen or changes have no effect, and reloads all data afterwards. */
 function SouthboundBanner() {
-  const isLost = useSouthboundLost({ refetchInterval: 5000 });
+  const state = useSouthboundState({ refetchInterval: 5000 });
+  const isLost = state === "unavailable";
   const wasLost = useRef(false);
   useEffect(() => {
     if (wasLost.current && !isLost) void queryClient.invalidateQueries();
     wasLost.current = isLost;
   }, [isLost]);
+  if (state === "stale") {
+    return (
+      <p className="banner" role="alert">
+        ovn-northd has failed. Changes do not reach the hypervisors, and states may be out of date.
+      </p>
+    );
+  }
   return (
     isLost && (
       <p className="banner" role="alert">

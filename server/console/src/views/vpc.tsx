@@ -1,5 +1,5 @@
 // The frame of the views of one VPC. They share one watch.
-import { hasStatus, useReady, useSouthboundLost } from "../api";
+import { hasStatus, useReady, useSouthboundState } from "../api";
 import { useDriftCount } from "../drift";
 import { Freshness } from "../freshness";
 import { href, useTitle, vpcHref } from "../route";
@@ -33,14 +33,15 @@ export const NotFound = ({ children }: { children: string }) => (
 export function VPCView({ vpc, path }: { vpc: string; path: string }) {
   const { inventory, error, statusTime } = useWatch(vpc);
   const ready = useReady(); // the watch stays open while the database is unavailable
-  const isSouthboundLost = useSouthboundLost();
+  const southbound = useSouthboundState();
   const driftCount = useDriftCount(vpc, inventory);
   const current = tabs.find((tab) => tab.path === path);
   useTitle(`${current?.title ?? "Not found"} - ${vpc}`);
   const shownTypes = ["vpc", "drops", "hits", "connections", ...(path === "drift" ? ["drift"] : [])];
   const renderStatus = () => {
     if (error || ready.error) return <Badge tone="bad" label="disconnected" />;
-    if (isSouthboundLost) return <Badge tone="bad" label="states unknown" />;
+    if (southbound === "unavailable") return <Badge tone="bad" label="states unknown" />;
+    if (southbound === "stale") return <Badge tone="bad" label="changes wait" />;
     return <Freshness vpc={vpc} types={shownTypes} statusTime={statusTime} />;
   };
   const renderTab = () => {

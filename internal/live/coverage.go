@@ -105,7 +105,9 @@ func findCompleteSince(start time.Time, recordedSince map[string]time.Time, past
 
 // listPastGaps returns the gaps that have ended after start. There is at most one for each reason, which
 // lasts until the last of its tiers, attachments or chassis was recorded again.
-func (p *placement) listPastGaps(start time.Time, answers map[string]api.AgentConnections, recordedSince map[string]time.Time) (gaps []api.Gap) {
+func (p *placement) listPastGaps(
+	start time.Time, answers map[string]api.AgentConnections, recordedSince map[string]time.Time,
+) (gaps []api.Gap) {
 	add := func(reason api.GapReason, endsByName map[string]time.Time) {
 		if len(endsByName) > 0 {
 			until := slices.MaxFunc(slices.Collect(maps.Values(endsByName)), time.Time.Compare)

@@ -37,6 +37,11 @@ func TestSouthboundDatabaseIsStaleWithoutNorthd(t *testing.T) {
 	t.Parallel()
 	testflag.FullOnly(t) // a probe takes several seconds to give up
 	box := labtest.NewTestSandbox(t, sandbox.Options{})
+	_, err := box.SBCtl(t.Context(), "chassis-add", "hv1", "geneve", "192.0.2.1") // a server probes only if there is a chassis
+	require.NoError(t, err)
+	_, err = box.SBCtl(t.Context(), "--id=@c", "get", "Chassis", "hv1", "--", "create", "Chassis_Private", "name=hv1", "chassis=@c")
+	require.NoError(t, err)
+
 	f := startServer(t, box, server.Options{Insecure: true, ProbeInterval: time.Second})
 	waitFor := func(state string) {
 		hasState := func() bool { return strings.Contains(f.request("GET", "/v1/southbound", "").text, `"`+state+`"`) }

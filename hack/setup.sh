@@ -30,7 +30,7 @@ export LC_ALL=C DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
 
 sandbox_packages=(ovn-central)
 demo_packages=("${sandbox_packages[@]}" ovn-host openvswitch-switch iputils-ping ethtool curl)
-packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils nftables libjemalloc2)
+packages=("${demo_packages[@]}" iproute2 tcpdump jq isc-dhcp-client keepalived bind9-dnsutils nftables)
 # A test compiles a DNS client with musl. On Debian 13, musl-tools brings no assembler.
 packages+=(musl-tools binutils)
 # busybox-static works too, and conflicts with busybox.
@@ -205,6 +205,8 @@ download)
 	;;
 full)
 	packages+=("${node_packages[@]}" frr nginx)
+	# The soak test preloads this library. Without Debian, this script can look only for programs.
+	if is_debian; then packages+=(libjemalloc2); fi
 	command -v chromium >/dev/null || packages+=(chromium fonts-dejavu-core)
 	# promtool tests the alert rules. It is part of the package prometheus until Debian 12.
 	if ! command -v promtool >/dev/null; then
@@ -213,6 +215,7 @@ full)
 	;;
 compat)
 	packages+=(frr)
+	if is_debian; then packages+=(libjemalloc2); fi
 	for suite in "${suites[@]}"; do
 		if is_unpacked "$suite"; then require_release "$suite"; else to_unpack+=("$suite"); fi
 	done

@@ -52,9 +52,10 @@ var (
 )
 
 // nextState notes when the ACL begins to track connections.
-func (s *ACLSpec) nextState(r *Resource, before, _ View, _ bool, now time.Time) State {
+func (s *ACLSpec) nextState(r *Resource, before, after View, _ bool, now time.Time) State {
 	state := r.State
-	if old := WithoutPreconditions(before).Get(r.ID()); old != nil && old.Spec.(*ACLSpec).Stateless && !s.Stateless {
+	old := WithoutPreconditions(before).Get(r.ID())
+	if old != nil && old.Spec.(*ACLSpec).Stateless && !s.Stateless && logsConnections(after, r.Scope()) {
 		state.StatefulSince = now.UTC()
 	}
 	return state

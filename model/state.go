@@ -44,6 +44,7 @@ type State struct {
 	MovedGateways []netip.Addr `json:"movedGateways,omitempty"`
 
 	// StatefulSince is when a stateless ACL became stateful, or when a tier exchanged a stateless ACL for a stateful one.
+	// It is noted only while the VPC records its connections.
 	StatefulSince time.Time `json:"statefulSince,omitzero"`
 	// RecordingSince is when a VPC's spec.logConnections became true. It also tells the recording from
 	// that of an earlier VPC with the same name.

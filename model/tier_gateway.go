@@ -117,7 +117,7 @@ func (s *TierSpec) nextState(r *Resource, before, after View, _ bool, now time.T
 		acl := ACLOf(WithoutPreconditions(v), tier)
 		return acl != nil && acl.Stateless
 	}
-	if isStateless(before, old) && !isStateless(after, r) {
+	if isStateless(before, old) && !isStateless(after, r) && logsConnections(after, r.Scope()) {
 		state.StatefulSince = now.UTC()
 	}
 

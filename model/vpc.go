@@ -113,6 +113,12 @@ func (s *VPCSpec) nextState(r *Resource, before, _ View, _ bool, now time.Time) 
 	return state
 }
 
+// logsConnections reports whether a VPC sets spec.logConnections. A recording that begins concurrently has no earlier gap.
+func logsConnections(v View, vpc string) bool {
+	r := WithoutPreconditions(v).Get(VPCID(vpc))
+	return r != nil && r.Spec.(*VPCSpec).LogConnections
+}
+
 func (s *VPCSpec) offeringID() ID { return ID{Kind: KindVPCOffering, Name: s.Offering} }
 
 func (s *VPCSpec) refs(*Resource) []Ref {

@@ -16,7 +16,7 @@ import (
 )
 
 const recordedSpecs = `
-{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: [10.0.0.0/16], dns: {enabled: true}}}
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: [10.0.0.0/16], logConnections: true, dns: {enabled: true}}}
 {apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: fast, vpc: v}, spec: {stateless: true}}
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: web, vpc: v}, spec: {cidrs: [10.0.1.0/24], gatewayAddresses: [10.0.1.1], acl: default-allow}}
 {apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: app, vpc: v}, spec: {cidrs: [10.0.2.0/24], acl: default-allow}}

@@ -84,7 +84,6 @@ func checkCLI(f *fixture) {
 func requireSameApartFromAge(f *fixture, want, got *model.Resource) {
 	aged := *got
 	aged.CreationTime = want.CreationTime
-	aged.State.StatefulSince = want.State.StatefulSince
 	require.Equal(f, want, &aged)
 }
 

@@ -73,6 +73,6 @@ func findDaemon(t *testing.T, dir, name string) procfs.Proc {
 	mappings, err := daemon.ProcMaps()
 	require.NoError(t, err)
 	isJemalloc := func(m *procfs.ProcMap) bool { return strings.Contains(m.Pathname, "libjemalloc") }
-	require.True(t, slices.ContainsFunc(mappings, isJemalloc), "%s runs without jemalloc; run make setup", name)
+	require.True(t, slices.ContainsFunc(mappings, isJemalloc), "%s runs without jemalloc; run make setup-full", name)
 	return daemon
 }

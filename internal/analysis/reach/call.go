@@ -30,7 +30,6 @@ type call struct {
 	client, server api.ConnectionEndpoint // without attachments and tiers
 	packet         traffic.Packet
 	serverPort     uint16 // after destination NAT
-	clientPort     uint16 // a guess, because it is not recorded; see listClientPorts
 	isProxied      bool   // assume that the next hop of a tier route answers or masquerades the call
 	// oneWayPeer names the client's VPC if the client is behind a peering, and a more specific route takes its replies.
 	oneWayPeer string
@@ -60,13 +59,20 @@ type callPath struct {
 	id     string   // equal for the same path under another policy
 	guests []string // the attachments on the path, as far as they are known
 	legs   []connection
-	// The rules that deny the request, and the stateless ones that deny its reply.
-	by, replyBy []api.Decision
+	by     []api.Decision // the rules that deny the request
+
+	replyFilters []replyFilter
+	replies      traffic.Set // those of the possible replies that pass all replyFilters
+}
+
+// replyFilter is a stateless ACL that a reply must pass. Stateful rules allow all replies.
+type replyFilter struct {
+	local     *endpoint
+	direction model.Direction
+	remote    netip.Addr
 }
 
 func (p callPath) allowsRequest() bool { return len(p.by) == 0 }
-
-func (p callPath) allowsReply() bool { return p.allowsRequest() && len(p.replyBy) == 0 }
 
 // callEvaluator follows single packets through a policy. It matches rules one by one, which is much
 // cheaper than building their tables.
@@ -390,18 +396,17 @@ func (e *callEvaluator) judgePath(c call, from, to *endpoint, legs []connection)
 		path.by = appendNew(path.by, e.listDenials(leg.from, model.Egress, server, request))
 		path.by = appendNew(path.by, e.listDenials(leg.to, model.Ingress, client, request))
 
-		if c.isOneWay() {
-			continue
+		for _, f := range []replyFilter{{leg.to, model.Egress, client}, {leg.from, model.Ingress, server}} {
+			if f.local.acl != nil && f.local.acl.stateless && !c.isOneWay() {
+				path.replyFilters = append(path.replyFilters, f)
+			}
 		}
+	}
 
-		// Stateful rules allow all replies.
-		reply := buildReply(request, c.clientPort)
-		if leg.to.acl != nil && leg.to.acl.stateless {
-			path.replyBy = appendNew(path.replyBy, e.listDenials(leg.to, model.Egress, client, reply))
-		}
-		if leg.from.acl != nil && leg.from.acl.stateless {
-			path.replyBy = appendNew(path.replyBy, e.listDenials(leg.from, model.Ingress, server, reply))
-		}
+	path.replies = listReplies(c.packet)
+	for _, f := range path.replyFilters {
+		e.ev.meter.Spend(len(f.local.acl.rules))
+		path.replies = f.local.acl.selectAllowed(f.direction, f.remote, path.replies)
 	}
 
 	// Guests with different rules can hold the same address, such as a virtual IP. Their paths must have different
@@ -423,43 +428,28 @@ func appendNew(list, more []api.Decision) []api.Decision {
 	return list
 }
 
-// listClientPorts returns one port for each range of the usual client ports that all stateless ACLs treat alike.
-func listClientPorts(policies ...*Policy) []uint16 {
-	ports := []uint16{firstClientPort}
-	for _, p := range policies {
-		for _, acl := range p.acls {
-			if !acl.stateless {
-				continue
-			}
-			for _, rule := range acl.rules {
-				for _, match := range rule.traffic.Matches() {
-					for _, r := range match.Ports {
-						ports = appendClientPort(appendClientPort(ports, r.First), r.Last+1)
-					}
-				}
-			}
-		}
-	}
-	slices.Sort(ports)
-	return slices.Compact(ports)
-}
-
-func appendClientPort(ports []uint16, port int) []uint16 {
-	if port < firstClientPort || port > lastClientPort {
-		return ports
-	}
-	return append(ports, uint16(port))
-}
-
-func buildReply(request traffic.Packet, clientPort uint16) traffic.Packet {
-	reply := request
-	icmp, replyTypes := icmpReplyTypes(request.Family)
+// listReplies returns the headers that the reply to a request can have. The client's port is not recorded.
+func listReplies(request traffic.Packet) traffic.Set {
 	if traffic.HasPorts(request.Protocol) {
-		reply.Port = clientPort
-	} else if request.Protocol == icmp {
+		return traffic.Ports(request.Protocol, firstClientPort, lastClientPort).Only(request.Family)
+	}
+
+	reply := request
+	if icmp, replyTypes := icmpReplyTypes(request.Family); request.Protocol == icmp {
 		reply.Type = replyTypes[request.Type]
 	}
-	return reply
+	return reply.Set()
+}
+
+// listReplyDenials returns the rules on a path that deny the first of some replies. The set may be empty.
+func (e *callEvaluator) listReplyDenials(path callPath, replies traffic.Set) (by []api.Decision) {
+	headers, _ := replies.Headers(1)
+	for _, reply := range headers {
+		for _, f := range path.replyFilters {
+			by = appendNew(by, e.listDenials(f.local, f.direction, f.remote, reply))
+		}
+	}
+	return by
 }
 
 // listDenials returns the rules of an endpoint that deny a packet, or nil if it passes.

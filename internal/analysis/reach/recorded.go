@@ -20,7 +20,7 @@ import (
 // the paths of the call under each policy, one for each backend. This file compares them, and reports the new one.
 //
 // A call is the first packet that a client sends, before any NAT. On each of its paths, "by" has the rules that
-// deny the request, and "replyBy" those that deny the reply. A loss says why packets are lost whatever the rules.
+// deny the request. A loss says why packets are lost whatever the rules.
 
 // FindDenied returns the recorded connections that work under one policy, but not under the other.
 // Both policies must know all attachments. It ignores the connections of a client that the change removes.
@@ -30,7 +30,6 @@ import (
 // addresses or ports, or if an endpoint is merged from many addresses, the loss of one possibility is enough.
 func FindDenied(ctx context.Context, before, after *Policy, connections []api.Connection) ([]api.DeniedConnection, error) {
 	c := recordedChecker{before: newCallEvaluator(ctx, before), after: newCallEvaluator(ctx, after), denials: map[call][]denial{}}
-	c.clientPorts = listClientPorts(before, after)
 	denied := []api.DeniedConnection{}
 	for _, recorded := range connections {
 		found := c.listDenials(recorded)
@@ -82,7 +81,6 @@ func joinNames(decisions []api.Decision) string {
 // recordedChecker compares two policies for single connections.
 type recordedChecker struct {
 	before, after *callEvaluator
-	clientPorts   []uint16
 	// denials caches the results of checkCall. A call to a load balancer is recorded once for each backend.
 	denials map[call][]denial
 }
@@ -93,18 +91,7 @@ func (c recordedChecker) listDenials(recorded api.Connection) []denial {
 		return nil
 	}
 
-	for _, port := range c.clientPorts {
-		if found := c.listDenialsFromPort(recorded, port); len(found) > 0 {
-			return found
-		}
-	}
-	return nil
-}
-
-// listDenialsFromPort is listDenials for a client that uses one port.
-func (c recordedChecker) listDenialsFromPort(recorded api.Connection, clientPort uint16) []denial {
 	for _, call := range c.before.listCalls(recorded) {
-		call.clientPort = clientPort
 		if _, isChecked := c.denials[call]; !isChecked {
 			c.denials[call] = c.checkCall(call)
 		}
@@ -123,7 +110,6 @@ func (c recordedChecker) listDenialsFromPort(recorded api.Connection, clientPort
 		return nil
 	}
 	call := c.before.newCall(recorded)
-	call.clientPort = clientPort
 	if found := c.compareResults(call, c.before.evaluateForwarding(call, hop), c.after.evaluateForwarding(call, hop)); len(found) > 0 {
 		return found
 	}
@@ -213,8 +199,13 @@ func (c recordedChecker) comparePaths(call call, former []callPath, path callPat
 	if len(path.by) > 0 && slices.ContainsFunc(former, callPath.allowsRequest) {
 		return path.by, joinNames(path.by)
 	}
-	if len(path.replyBy) > 0 && slices.ContainsFunc(former, callPath.allowsReply) {
-		return path.replyBy, joinNames(path.replyBy) + " (the replies)"
+	for _, old := range former {
+		if !old.allowsRequest() {
+			continue
+		}
+		if by := c.after.listReplyDenials(path, old.replies.Minus(path.replies)); len(by) > 0 {
+			return by, joinNames(by) + " (the replies)"
+		}
 	}
 
 	by = slices.Concat(

@@ -73,6 +73,32 @@ func (acl *compiledACL) matchPacket(d model.Direction, remote netip.Addr, packet
 	return DefaultRule
 }
 
+// selectAllowed is matchPacket for many headers. It returns those that the ACL allows.
+func (acl *compiledACL) selectAllowed(d model.Direction, remote netip.Addr, headers traffic.Set) (allowed traffic.Set) {
+	undecided := headers
+	for i := range acl.rules {
+		rule := &acl.rules[i]
+		matchesRemote := rule.anyRemote || overlapsAny(rule.remotes, netipx.IPRangeFrom(remote, remote))
+		if rule.direction != d || !matchesRemote {
+			continue
+		}
+
+		matched := undecided.Intersect(rule.traffic)
+		if matched.Empty() {
+			continue
+		}
+		undecided = undecided.Minus(matched)
+		if acl.allows(i, d) {
+			allowed = allowed.Union(matched)
+		}
+	}
+
+	if acl.allows(DefaultRule, d) {
+		return allowed.Union(undecided)
+	}
+	return allowed
+}
+
 // compileACL compiles the rules and defaults of an ACL. One that does not exist allows nothing.
 func (b *policyBuilder) compileACL(id model.ID) (*compiledACL, error) {
 	var resolved []model.ResolvedRule

@@ -21,20 +21,29 @@ var unwiredFields = fieldsByKind{
 // describeRewiredTraffic names the traffic whose wiring an edit changes. It returns "" if there is none.
 // recordedGuests has the names of the attachments that take part in a recorded connection.
 func (c Change) describeRewiredTraffic(e edit, recordedGuests map[string]bool) string {
-	if !e.isUpdate() || c.isInPeer(e.id) {
+	if c.isInPeer(e.id) {
 		return ""
 	}
 
-	hadResolver := model.DNSDomain(c.Before.Get(model.VPCID(c.VPC))) != ""
+	// The resolver forwards to the servers of its VPC, or to those of the public gateway's network.
+	concernsResolver := e.id.Kind == model.KindVPC || e.id.Kind == model.KindGateway || e.id.Kind == model.KindExternalNetwork
 	switch {
 	case rewiresNetwork(e):
 		return "all traffic through the network"
-	case e.id.Kind == model.KindAttachment && recordedGuests[e.id.Name] && rewiresGuest(e):
+	case e.id.Kind == model.KindAttachment && e.isUpdate() && recordedGuests[e.id.Name] && rewiresGuest(e):
 		return "the recorded connections of the guest"
-	case (e.id.Kind == model.KindVPC || e.id.Kind == model.KindExternalNetwork) && hadResolver && c.changesResolver(e.id):
+	case concernsResolver && c.cutsOffResolver():
 		return "the queries to the VPC's resolver, which are not recorded"
 	}
 	return ""
+}
+
+// cutsOffResolver reports whether the change removes the VPC's resolver, or changes servers to which it has forwarded.
+func (c Change) cutsOffResolver() bool {
+	hasResolver := func(v model.View) bool { return model.DNSDomain(v.Get(model.VPCID(c.VPC))) != "" }
+	forwarders := model.DNSForwarders(c.Before, c.VPC)
+	changesForwarders := len(forwarders) > 0 && !slices.Equal(forwarders, model.DNSForwarders(c.After, c.VPC))
+	return changesForwarders || hasResolver(c.Before) && !hasResolver(c.After)
 }
 
 // RewiresNetwork reports whether the change connects an external network differently, although AffectsReach may be false.

@@ -42,6 +42,11 @@ func TestCheckGapsRefusesNewWiringWithoutAnyGap(t *testing.T) {
 		"MAC of idle guest":  {change: add("v/log-2: ", `mac: "0a:00:00:00:00:99"`)},
 		"resolver on":        {change: []string{"mtu", dns}},
 		"resolver off":       {prepare: []string{"mtu", dns}, change: []string{dns, "mtu"}, affects: resolver},
+		"forwarding loses its gateway": {
+			prepare: append(add("Network net: ", "dnsServers: [9.9.9.9]"), "mtu", "dns: {enabled: true, forward: true}, mtu"),
+			change:  []string{"Gateway v/", "#Gateway v/"},
+			affects: resolver,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			specs := strings.NewReplacer(slices.Concat(gapSetups["none"], c.prepare)...).Replace(gapSpecs)

@@ -166,8 +166,6 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 		}
 	}
 
-	r.Gate = warnAboutRemainingGuests(r.Gate, state, log.FirstMoves(target))
-
 	// Delete those that have been created since. Undoing an unconfirmed change always cascades,
 	// because only that change itself can have added their users. For that reason it needs no approval in a protected VPC.
 	for _, current := range model.Structure(snap.Graph, b.vpc) {
@@ -185,7 +183,13 @@ func (b *rollback) buildPlan(ctx context.Context, snap *store.Snapshot, r plan.R
 	r.RollbackTo = &target
 	r.EndPending = pending != nil
 	b.result.RollbackTo = &target
-	return plan.Build(ctx, b.NB, snap, r)
+	p, err := plan.Build(ctx, b.NB, snap, r)
+	if err != nil {
+		return p, err
+	}
+
+	p.Diagnostics = append(p.Diagnostics, warnAboutRemainingGuests(p.Desired, log.FirstMoves(target))...)
+	return p, nil
 }
 
 // warnAboutOwnExpectations returns a gate that only warns about the expectations of one VPC. An unconfirmed
@@ -204,17 +208,14 @@ func warnAboutOwnExpectations(gate plan.Gate, vpc string) plan.Gate {
 	}
 }
 
-// warnAboutRemainingGuests returns a gate that also names the moved guests which the target state does not have in their old tier.
-func warnAboutRemainingGuests(gate plan.Gate, state *model.Graph, moves map[model.ID]model.Move) plan.Gate {
-	return func(ctx context.Context, part *api.VPCPlan, before, after model.View, changed []model.ID) diag.Diagnostics {
-		found := gate(ctx, part, before, after, changed)
-		for _, id := range slices.SortedFunc(maps.Keys(moves), model.CompareIDs) {
-			if guest := state.Get(id); guest != nil && id.Scope() == part.VPC {
-				found = append(found, moves[id].WarnIfNotUndone(state, guest)...)
-			}
+// warnAboutRemainingGuests names the moved guests that the state after a rollback has in another tier than their old one.
+func warnAboutRemainingGuests(state *model.Graph, moves map[model.ID]model.Move) (found diag.Diagnostics) {
+	for _, id := range slices.SortedFunc(maps.Keys(moves), model.CompareIDs) {
+		if guest := state.Get(id); guest != nil {
+			found = append(found, moves[id].WarnIfNotUndone(state, guest)...)
 		}
-		return found
 	}
+	return found
 }
 
 // checkRuntimeRefs rejects the restored resources that need a Runtime resource which has been deleted

@@ -333,6 +333,21 @@ func TestRollbackLeavesGuestWhoseFilterHasChangedSince(t *testing.T) {
 		require.Contains(t, result.Diagnostics.String(), "the guest does not return to tier front")
 		require.Equal(t, "closed", f.attachment("vm").Tier)
 	})
+	f.run("nothing else to undo", stored, func(t *testing.T, f *fixture) {
+		f.applyProvisional(attachment("vm", "closed", inGroup))
+		require.NoError(t, errorOf(f.Confirm(f.ctx, "shop")))
+		f.apply(attachment("vm", "closed"))
+		result, err := f.Rollback(f.ctx, "shop", api.RollbackOptions{}, api.WaitNone)
+		require.NoError(t, err)
+		require.Contains(t, result.Diagnostics.String(), "the guest does not return to tier front")
+	})
+	f.run("deleted with its tier", stored, func(t *testing.T, f *fixture) {
+		f.apply(tier("new", "10.0.4.0/24") + attachment("vm", "new", inGroup))
+		f.apply(attachment("vm", "new"))
+		result, err := f.Rollback(f.ctx, "shop", api.RollbackOptions{Cascade: true}, api.WaitNone)
+		require.NoError(t, err)
+		require.NotContains(t, result.Diagnostics.String(), "does not return")
+	})
 	f.run("unconfirmed", stored, func(_ *testing.T, f *fixture) {
 		f.applyProvisional(move)
 		f.requireRejected(attachment("vm", "closed"), "would not move it back")

@@ -124,8 +124,8 @@ func TestRoutedNetwork(t *testing.T) {
 		p.edit(t, `/^central:/,/hosts/ s/hv1: /hv2: , hv3: , hv1: /`)
 
 		// The same run blocks an address that a tenant expects to reach.
-		hv1.Run(t, "ovn-vpc create expectation blog/veto --set from=web-1 --set to=100.64.0.1 --set traffic=icmp --set expect=allow")
-		p.edit(t, `s|blockedPrefixes: \[|&100.64.0.0/24, |`)
+		hv1.Run(t, "ovn-vpc create expectation blog/veto --set from=web-1 --set to=198.19.0.1 --set traffic=icmp --set expect=allow")
+		p.edit(t, `s|blockedPrefixes: \[|&198.19.0.0/24, |`)
 		assert.Contains(t, control.Run(t, p.command("")), "veto")
 		hv1.Run(t, "ovn-vpc delete expectation blog/veto")
 

@@ -172,7 +172,7 @@ func (h *host) compareWithBinding(c *check.Result, guest vswitchdb.Interface) {
 	port := logicalPort(guest)
 	macs, exists := h.southbound.macs[port]
 	if !exists {
-		if !h.isPlug(guest.ExternalIDs) { // the agent removes a plug, after its hook
+		if !plug.IsBeingRemoved(guest) { // its post-delete hook may be running
 			c.AddWarning("create an attachment with this interfaceID, or correct or remove the interface",
 				"interface %s has iface-id %s, but OVN has no such port", guest.Name, port)
 		}

@@ -39,6 +39,9 @@ const (
 	stateUnplugging = "unplugging"
 )
 
+// IsBeingRemoved reports whether an agent has begun to unplug an interface.
+func IsBeingRemoved(i vswitchdb.Interface) bool { return i.ExternalIDs[keyState] == stateUnplugging }
+
 // plugConfig holds everything needed to create an attachment's interface. It is stored in the
 // interface's external_ids, so that the agent can clean up after the attachment is deleted.
 type plugConfig struct {

@@ -140,7 +140,14 @@ func (c recordedChecker) evaluateAfter(call call) callResult {
 	if reason, isLost := c.findLostEnd(call); isLost {
 		return callResult{losses: []string{reason}}
 	}
-	return c.after.evaluate(call)
+	result := c.after.evaluate(call)
+
+	// Once no gateway leads to an outside client, a guest with allowedAddresses may use its address. That is another client.
+	client := call.client.Address
+	if len(result.paths) > 0 && c.before.findGateway(client) != nil && c.after.findGateway(client) == nil {
+		return callResult{losses: []string{fmt.Sprintf("no gateway has a route to %s", client)}}
+	}
+	return result
 }
 
 // compareResults returns the reasons why some packets of a call get through only before the change.

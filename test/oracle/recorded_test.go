@@ -150,7 +150,9 @@ func describeConnection(vpc string, p oracle.Packet, path oracle.Path) (api.Conn
 		if len(path.Forward()) != 1 {
 			return c, false
 		}
-		c.NextHop = describe(netip.Addr{}, path.Receiver)
+		if !path.Receiver.Tier.ACL.Stateless { // only its own port shows that a guest has forwarded the connection
+			c.NextHop = describe(netip.Addr{}, path.Receiver)
+		}
 		c.Server = describe(path.Packet.Dst, path.Forward()[0].Receiver)
 	case path.Diversion != oracle.NotDiverted:
 		c.Server = api.ConnectionEndpoint{Address: p.Dst}

@@ -8,6 +8,11 @@ import "slices"
 func (v *VPC) Records(path Path) bool {
 	isStateful := func(g *Guest) bool { return g != nil && g.Tier.VPC == v && !g.Tier.ACL.Stateless }
 	tracksInTiers := len(v.securityGroups) > 0 || len(v.services) > 0
+
+	// The server behind a next hop has a port of its own, which records even if the next hop's tier is stateless.
+	if path.Diversion == DivertedInbound && slices.ContainsFunc(path.Forward(), v.Records) {
+		return true
+	}
 	return (path.Routed || tracksInTiers) && (isStateful(path.Sender) || isStateful(path.Receiver))
 }
 

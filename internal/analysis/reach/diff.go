@@ -197,7 +197,18 @@ func listComparedClasses(versions []*endpointVersions) (closing, opening []api.C
 			all = append(all, v.latest())
 		}
 	}
-	return describeClasses(all), describeClasses(current)
+	closing = describeClasses(all)
+	opening = describeClasses(current)
+
+	// Traffic can also close for a guest that joins a class, so the class no longer stands for its only former member.
+	members := map[api.Endpoint]int{}
+	for _, class := range opening {
+		members[class.Endpoint] = class.Members
+	}
+	for i, class := range closing {
+		closing[i].Members = max(class.Members, members[class.Endpoint])
+	}
+	return closing, opening
 }
 
 // staysInGuest reports whether all sources and destinations of a change are the addresses of one member. p may be nil.

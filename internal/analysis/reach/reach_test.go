@@ -2,6 +2,7 @@ package reach_test
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -87,4 +88,13 @@ func TestDiffByAttachmentIgnoresACLsWithinATier(t *testing.T) {
 		pairs = append(pairs, c.FromEndpoint.String()+" -> "+c.ToEndpoint.String())
 	}
 	require.ElementsMatch(t, []string{"a -> outside", "b -> outside", "outside -> a", "outside -> b"}, pairs)
+}
+
+// A summary omits the traffic inside a class with a single guest.
+func TestClosingClassCountsAGuestThatJoinsIt(t *testing.T) {
+	one := strings.Replace(recordedSpecs, "v/app-2: ", "v/app-2: securityGroups: [closed], ", 1)
+	two := strings.Replace(one, "v/app-3: ", "v/app-3: securityGroups: [closed], ", 1)
+	d, err := reach.Diff(t.Context(), buildRecordedPolicy(t, one), buildRecordedPolicy(t, two), api.EndpointTier)
+	require.NoError(t, err)
+	require.Contains(t, d.ClosingClasses, api.Class{Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: "app", Groups: "closed"}, Members: 2})
 }

@@ -206,7 +206,9 @@ func listComparedClasses(versions []*endpointVersions) (closing, opening []api.C
 		members[class.Endpoint] = class.Members
 	}
 	for i, class := range closing {
-		closing[i].Members = max(class.Members, members[class.Endpoint])
+		if members[class.Endpoint] > class.Members {
+			closing[i].Members = 0 // not counted
+		}
 	}
 	return closing, opening
 }

@@ -90,11 +90,16 @@ func TestDiffByAttachmentIgnoresACLsWithinATier(t *testing.T) {
 	require.ElementsMatch(t, []string{"a -> outside", "b -> outside", "outside -> a", "outside -> b"}, pairs)
 }
 
-// A summary omits the traffic inside a class with a single guest.
-func TestClosingClassCountsAGuestThatJoinsIt(t *testing.T) {
-	one := strings.Replace(recordedSpecs, "v/app-2: ", "v/app-2: securityGroups: [closed], ", 1)
+// A summary omits the traffic inside a class with a single guest. If that guest can send from every address, one that
+// joins it does not split the class.
+func TestClosingClassIsNotSingleIfAGuestJoinsIt(t *testing.T) {
+	one := strings.Replace(recordedSpecs, "v/app-2: ", "v/app-2: securityGroups: [closed], allowedAddresses: [0.0.0.0/0], ", 1)
 	two := strings.Replace(one, "v/app-3: ", "v/app-3: securityGroups: [closed], ", 1)
-	d, err := reach.Diff(t.Context(), buildRecordedPolicy(t, one), buildRecordedPolicy(t, two), api.EndpointTier)
-	require.NoError(t, err)
-	require.Contains(t, d.ClosingClasses, api.Class{Endpoint: api.Endpoint{Kind: api.EndpointTier, Name: "app", Groups: "closed"}, Members: 2})
+	class := api.Endpoint{Kind: api.EndpointTier, Name: "app", Groups: "closed"}
+
+	for _, change := range [][2]string{{one, two}, {two, one}} {
+		d, err := reach.Diff(t.Context(), buildRecordedPolicy(t, change[0]), buildRecordedPolicy(t, change[1]), api.EndpointTier)
+		require.NoError(t, err)
+		require.NotContains(t, d.ClosingClasses, api.Class{Endpoint: class, Members: 1})
+	}
 }

@@ -464,7 +464,7 @@ func (v *VPC) forward(path Path, in, out link, neighbor netip.Addr) []Path {
 		isSpoofed := home != in.tier && home.validatesSources()
 		switch {
 		case !posesAsRouter && !isSpoofed:
-		case v.options.AssumeGuests && (!isSpoofed || path.BypassesNAT):
+		case v.options.AssumeGuests && !isSpoofed:
 			path.ignoresDrop = true
 		default:
 			return path.end(api.OutcomeDropped)

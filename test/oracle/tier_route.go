@@ -46,12 +46,11 @@ func (v *VPC) divert(path Path, in link, r *route) []Path {
 	if len(r.nextHops) == 0 {
 		return path.end(api.OutcomeDropped)
 	}
-	if in.tier != nil && !in.tier.isBehind(src) {
+	isUntranslatedCall := in.tier == nil && contains(v.prefixes, src)
+	if isUntranslatedCall || in.tier != nil && !in.tier.isBehind(src) {
 		return path.end(api.OutcomeDropped)
 	}
-	posesAsRouter := in.tier != nil && in.tier.isRouterAddress(src)
-	isUntranslatedCall := in.tier == nil && contains(v.prefixes, src)
-	if posesAsRouter || isUntranslatedCall {
+	if in.tier != nil && in.tier.isRouterAddress(src) {
 		if !v.options.AssumeGuests {
 			return path.end(api.OutcomeDropped)
 		}

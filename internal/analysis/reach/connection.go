@@ -254,7 +254,7 @@ func (p *Policy) connectDirectly(from *endpoint, t *target, headers traffic.Set)
 			reason := fmt.Sprintf("%s needs SNAT or its own floating IP to call a floating IP", from.srcAddrs.describeSubset(others))
 			lost = loseFrom(others, public, reason)
 		}
-		return []connection{c}, lost
+		return []connection{c.restrictSources(p.public.callers[t.delivery()], f)}, lost
 	case from.acl.stateless:
 		reason := fmt.Sprintf("tier %s is stateless, so its guests cannot use %s %s", from.guest.tier, t.resource.Kind, t.resource.Name)
 		return nil, loseAll(public, reason)

@@ -82,7 +82,7 @@ type guestEndpoint struct {
 	// endpoint of fw-1 has that prefix. If fw-1 is the next hop of a tier route, its diverted one has the internet.
 	routed   *endpoint    // the addresses that static routes forward to them, or nil
 	diverted [2]*endpoint // by family: the addresses that tier routes forward to them instead of the public gateway, or nil
-	floating *endpoint    // their floating IPs, or nil
+	floating [2]*endpoint // by delivery: the floating IPs that lead to them, or nil
 	regular  *endpoint    // the same endpoint if all of them had port security, or nil if they have
 }
 

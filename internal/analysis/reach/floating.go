@@ -28,9 +28,26 @@ type sourceNAT struct {
 	translated *netipx.IPSet             // shared, and the keys of floating
 }
 
+// delivery says in which role an attachment gets the calls to a floating IP.
+type delivery int
+
+const (
+	toHolder  delivery = iota // it has the floating IP
+	toNextHop                 // a tier route puts it before the guest that has the floating IP
+)
+
+func (t *target) delivery() delivery {
+	if t.nextHopOf != nil {
+		return toNextHop
+	}
+	return toHolder
+}
+
 // addFloatingIPs adds the NAT of each assigned floating IP in both directions, and the floating endpoints of
 // their guests. Inbound, that is one "target" for each attachment that may get the packets.
-func (p *Policy) addFloatingIPs(view model.View) error {
+func (b *policyBuilder) addFloatingIPs() error {
+	p := b.policy
+	view := b.view
 	nat := sourceNAT{floating: map[netip.Addr]netip.Addr{}, address: p.public.Spec.Address(model.IPv4)}
 	for _, r := range model.List(view, p.vpc, model.KindFloatingIP) {
 		spec := r.Spec.(*model.FloatingIPSpec)
@@ -65,6 +82,12 @@ func (p *Policy) addFloatingIPs(view model.View) error {
 	p.public.shared = nat.shared
 	p.public.outbound = iputil.Union(p.public.outbound, holders)
 
+	// A call without NAT comes back from the gateway with a private source. Source validation drops it if
+	// it protects that address, and a tier route takes no address of the VPC from the gateway.
+	private := iputil.SetOf(view.Get(model.VPCID(p.vpc)).Spec.(*model.VPCSpec).CIDRs)
+	p.public.callers[toHolder] = iputil.Complement(iputil.Subtract(b.findProtectedSources(), nat.translated))
+	p.public.callers[toNextHop] = iputil.Complement(iputil.Subtract(private, nat.translated))
+
 	return p.addFloatingEndpoints(nat)
 }
 
@@ -78,7 +101,7 @@ func (p *Policy) addFloatingEndpoints(nat sourceNAT) error {
 				return &TooComplexError{ID: e.acl.id}
 			}
 		}
-		e.guest.floating = p.newFloatingEndpoint(e)
+		e.guest.floating = p.newFloatingEndpoints(e)
 	}
 	return nil
 }
@@ -109,12 +132,16 @@ func (n sourceNAT) rewriteACL(acl *compiledACL) *compiledACL {
 	return &rewritten
 }
 
-// newFloatingEndpoint returns the floating IPs of an endpoint as guests see them, or nil.
-func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
+func (p *Policy) newFloatingEndpoints(e *endpoint) [2]*endpoint {
+	return [2]*endpoint{toHolder: p.newFloatingEndpoint(e, toHolder), toNextHop: p.newFloatingEndpoint(e, toNextHop)}
+}
+
+// newFloatingEndpoint returns the floating IPs that lead to an endpoint in one role, as guests see them, or nil.
+func (p *Policy) newFloatingEndpoint(e *endpoint, role delivery) *endpoint {
 	var addrs []netip.Addr
 	for _, t := range p.findTargets(e) {
 		// If a tier route takes the packets (through), they count for its next hop instead.
-		if t.isFloating() && t.through == nil {
+		if t.isFloating() && t.through == nil && t.delivery() == role {
 			addrs = append(addrs, t.address)
 		}
 	}
@@ -131,17 +158,17 @@ func (p *Policy) newFloatingEndpoint(e *endpoint) *endpoint {
 		acl:      e.acl.hairpin,
 		srcAddrs: s,
 		dstAddrs: s,
-		senders:  p.excludeDivertedTiers(), // a tier route takes those tiers' calls before they reach the gateway
+		senders:  p.excludeDivertedTiers(p.public.callers[role]), // a tier route takes those tiers' calls before they reach the gateway
 		owner:    e,
 		via:      "floating IP",
 	}
 }
 
 // listFloating returns the floating counterparts of an endpoint's classes. e may be nil.
-func (e *endpoint) listFloating() (floating []*endpoint) {
+func (e *endpoint) listFloating(role delivery) (floating []*endpoint) {
 	for _, class := range e.listClasses() {
-		if class.guest.floating != nil {
-			floating = append(floating, class.guest.floating)
+		if class.guest.floating[role] != nil {
+			floating = append(floating, class.guest.floating[role])
 		}
 	}
 	return floating
@@ -150,7 +177,10 @@ func (e *endpoint) listFloating() (floating []*endpoint) {
 // matchFloating pairs the floating IPs of an endpoint in two policies. A floating IP that moves between
 // its guests counts as removed and added, because its traffic now reaches another guest.
 func (v *endpointVersions) matchFloating(before, after *Policy) []*endpointVersions {
-	matched := matchClasses(v.before.listFloating(), v.after.listFloating())
+	matched := separateMovedAddresses(slices.Concat(
+		matchEndpoints(v.before.listFloating(toHolder), v.after.listFloating(toHolder)),
+		matchEndpoints(v.before.listFloating(toNextHop), v.after.listFloating(toNextHop)),
+	), (*endpoint).overlaps)
 	for _, pair := range matched {
 		if pair.before == nil || pair.after == nil {
 			continue
@@ -199,12 +229,13 @@ func (ev *evaluator) findBypassable(from, to *endpoint) (blocked traffic.Set) {
 
 // addFloatingParts extends a path by the additional access through its destination's floating IPs.
 func (ev *evaluator) addFloatingParts(path api.ReachPath, from, to *endpoint, wanted traffic.Set) api.ReachPath {
-	if to.guest.floating == nil {
-		return path
+	for _, floating := range to.guest.floating {
+		if floating != nil {
+			bypassable := wanted.Intersect(ev.findBypassable(from, to))
+			path = mergePaths(path, ev.buildPath(from, floating, bypassable), to)
+		}
 	}
-
-	bypassable := wanted.Intersect(ev.findBypassable(from, to))
-	return mergePaths(path, ev.buildPath(from, to.guest.floating, bypassable), to)
+	return path
 }
 
 // DependsOnHairpin reports whether calls from guests to floating IPs could decide an expectation,

@@ -98,10 +98,10 @@ func needsForgery(packets api.PacketSet, regular []api.PacketSet) bool {
 
 func (g *guest) describe() string { return "attachment " + g.name }
 
-// addSourceValidation models the router policies that accept a tier's addresses only from that tier.
-// With security groups or peerings, they protect all tiers. With only load balancers or port forwards (services),
-// they protect the stateful tiers.
-func (b *policyBuilder) addSourceValidation() {
+// findProtectedSources returns the addresses that the router accepts only from their own tier.
+// With security groups or peerings, it protects all tiers. With only load balancers or port forwards (services),
+// it protects the stateful tiers.
+func (b *policyBuilder) findProtectedSources() *netipx.IPSet {
 	p := b.policy
 	validatesAll := model.HasSecurityGroups(b.view, p.vpc) || model.HasPeerings(b.view, p.vpc)
 	hasServices := model.HasServices(b.view, p.vpc)
@@ -112,8 +112,13 @@ func (b *policyBuilder) addSourceValidation() {
 			prefixes = append(prefixes, tier.dstAddrs.prefixes...)
 		}
 	}
+	return iputil.SetOf(prefixes)
+}
 
-	protected := iputil.SetOf(prefixes)
+// addSourceValidation models the router policies that drop the protected sources of other tiers.
+func (b *policyBuilder) addSourceValidation() {
+	p := b.policy
+	protected := b.findProtectedSources()
 	p.spoofed = map[string]*netipx.IPSet{}
 	for _, tier := range p.tiers {
 		p.spoofed[tier.label.Name] = iputil.Subtract(protected, iputil.SetOf(tier.dstAddrs.prefixes))

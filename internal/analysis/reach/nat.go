@@ -29,6 +29,8 @@ type gateway struct {
 	outbound *netipx.IPSet // private addresses that can send through the gateway
 	shared   *netipx.IPSet // private addresses that send from the gateway's own address; set for the public gateway
 	public   *netipx.IPSet // the VPC's addresses on the external network, which a guest could forge
+
+	callers [2]*netipx.IPSet // by delivery: the guests' sources whose calls to a floating IP arrive; set for the public gateway
 }
 
 // listAccepted returns all source addresses that the gateway lets out.
@@ -113,7 +115,7 @@ func (b *policyBuilder) addNAT() error {
 	if p.public == nil {
 		return nil
 	}
-	return p.addFloatingIPs(b.view)
+	return b.addFloatingIPs()
 }
 
 func (p *Policy) addGateway(u *model.Uplink) {

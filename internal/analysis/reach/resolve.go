@@ -249,7 +249,7 @@ func (p *Policy) resolveHolders(e *endpoint, holders []string) resolution {
 	}
 
 	for _, held := range r.endpoints {
-		held.guest.floating = p.newFloatingEndpoint(held)
+		held.guest.floating = p.newFloatingEndpoints(held)
 	}
 	return r
 }
@@ -299,7 +299,7 @@ func (p *Policy) newAddressEndpoint(addr netip.Addr) *endpoint {
 		e.kind = kindGuest
 		e.guest.tier = parent.guest.tier
 		e.acl = parent.acl
-		e.guest.floating = p.newFloatingEndpoint(e)
+		e.guest.floating = p.newFloatingEndpoints(e)
 	}
 	return e
 }

@@ -1,6 +1,7 @@
 package reach
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -51,8 +52,8 @@ type tierFamily struct {
 // sourceFilter limits the sources that reach a destination, depending on the tier that they come from.
 // The zero value has no limits.
 type sourceFilter struct {
-	byTier     map[string]*netipx.IPSet // the source addresses that pass from each tier
-	onlyListed bool                     // nothing from other tiers, peers and outside passes
+	byTier map[string]*netipx.IPSet // the source addresses that pass from each tier
+	others *netipx.IPSet            // those that pass from other tiers, peers and outside; nil only in the zero value
 }
 
 // noAddresses is shared, because the evaluator caches its results by the identity of sets.
@@ -60,15 +61,14 @@ var noAddresses = &netipx.IPSet{}
 
 // findAccepted returns the sources that pass from a tier, or nil if all do.
 func (f sourceFilter) findAccepted(tier string) *netipx.IPSet {
-	accepted, isListed := f.byTier[tier]
-	if !isListed && f.onlyListed {
-		return noAddresses
-	}
-	return accepted
+	return cmp.Or(f.byTier[tier], f.others)
 }
 
 func (f sourceFilter) isEqual(other sourceFilter) bool {
-	return maps.EqualFunc(f.byTier, other.byTier, (*netipx.IPSet).Equal) && f.onlyListed == other.onlyListed
+	if f.others == nil || other.others == nil {
+		return f.others == other.others
+	}
+	return f.others.Equal(other.others) && maps.EqualFunc(f.byTier, other.byTier, (*netipx.IPSet).Equal)
 }
 
 // transit is a routed prefix whose inbound packets a tier route delivers to an attachment.
@@ -164,7 +164,7 @@ func (b *policyBuilder) addDiverted(e *endpoint, route *tierRoute, f traffic.Fam
 		external.addrs = iputil.Intersect(b.policy.public.behind, wholeFamily.addrs)
 
 		e.guest.diverted[f] = e.newRouted(external)
-		e.guest.diverted[f].senders = sourceFilter{byTier: map[string]*netipx.IPSet{}, onlyListed: true}
+		e.guest.diverted[f].senders = sourceFilter{byTier: map[string]*netipx.IPSet{}, others: noAddresses}
 	}
 
 	// Several routes can share a next hop. Each adds its tiers to the senders.
@@ -232,9 +232,9 @@ func (e *endpoint) listDiverted(f traffic.Family) (diverted []*endpoint) {
 	return diverted
 }
 
-// excludeDivertedTiers returns a filter without the tiers whose IPv4 packets do not reach the public gateway.
-func (p *Policy) excludeDivertedTiers() sourceFilter {
-	filter := sourceFilter{byTier: map[string]*netipx.IPSet{}}
+// excludeDivertedTiers returns a filter for some sources, without the tiers whose IPv4 packets do not reach the public gateway.
+func (p *Policy) excludeDivertedTiers(sources *netipx.IPSet) sourceFilter {
+	filter := sourceFilter{byTier: map[string]*netipx.IPSet{}, others: sources}
 	for key := range p.tierRoutes {
 		if key.family == traffic.IPv4 {
 			filter.byTier[key.tier] = noAddresses

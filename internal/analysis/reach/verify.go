@@ -335,12 +335,17 @@ func (p *Policy) verifyDeniedDirectly(v *verdict, from, to *endpoint, wanted tra
 		src, dst = connectBySwitch(from, to)
 	}
 	v.addViolations(v.findViolations(src, dst, wanted))
-	if to.guest.floating == nil {
-		return
-	}
 
-	// The source may get around the rules by calling a floating IP of the destination.
-	src, dst = v.ev.connect(from, to.guest.floating)
+	for _, floating := range to.guest.floating {
+		if floating != nil {
+			p.verifyDeniedFloating(v, from, to, floating, wanted)
+		}
+	}
+}
+
+// verifyDeniedFloating adds the violations by a source that gets around the rules by calling a floating IP of to.
+func (p *Policy) verifyDeniedFloating(v *verdict, from, to, floating *endpoint, wanted traffic.Set) {
+	src, dst := v.ev.connect(from, floating)
 	violations := v.findViolations(src, dst, wanted.Intersect(v.ev.findBypassable(from, to)))
 	for i, found := range violations {
 		var private []netip.Addr

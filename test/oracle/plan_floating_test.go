@@ -111,8 +111,7 @@ func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, w
 		isListed := len(findChanges(changes, namesGuests, p)) > 0
 
 		expected, isMet := demand, isListed
-		access := with.describeAccess(path)
-		givesSameAccess := func(other oracle.Path) bool { return without.describeAccess(other) == access && isCertain(other) }
+		givesSameAccess := func(other oracle.Path) bool { return isCertain(other) && with.isSameAccess(p, path, without, other) }
 		if slices.ContainsFunc(without.listArrivals(p), givesSameAccess) {
 			expected, isMet = demandFloatingKept, !isListed
 		}
@@ -123,16 +122,34 @@ func (e *edit) checkFloatingIPAccess(demand string, changes []api.ReachChange, w
 	}
 }
 
-// describeAccess returns a path as far as a plan shows it: without the source after NAT, and with the receiver's class
+// isSameAccess reports whether a plan must take a path of a call and its path in another state for the same access.
+func (f *fixture) isSameAccess(call oracle.Packet, path oracle.Path, other *fixture, otherPath oracle.Path) bool {
+	here := f.describeAccess(path)
+	there := other.describeAccess(otherPath)
+	if here.way != there.way || here.class == there.class {
+		return here == there
+	}
+
+	// A guest that changes its class takes its access along, unless its other class has that access in both states.
+	hasBoth := slices.ContainsFunc(f.listArrivals(call), func(p oracle.Path) bool { return f.describeAccess(p) == there })
+	return path.Receiver.Name == otherPath.Receiver.Name && !hasBoth
+}
+
+// shownAccess is a path as far as a plan shows it: without the source after NAT, and with the receiver's class
 // instead of its name.
-func (f *fixture) describeAccess(path oracle.Path) string {
+type shownAccess struct {
+	class api.Endpoint
+	way   string
+}
+
+func (f *fixture) describeAccess(path oracle.Path) shownAccess {
 	var class api.Endpoint
 	if path.Receiver != nil {
 		class, _ = f.findEndpoint(api.EndpointTier, path.Receiver, cmp.Or(path.NextHop, path.Packet.Dst))
 	}
 	path.Receiver = nil
 	path.Packet.Src = netip.Addr{}
-	return class.String() + ": " + path.String()
+	return shownAccess{class: class, way: path.String()}
 }
 
 // listClasses returns the class of a guest in one state, and its class after the edit. A plan uses the latter

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ovn-vpc/ovn-vpc/model/diag"
@@ -480,9 +482,14 @@ func (v *Validator) sharesClaim(holder ID, c Claim) bool {
 
 // isSchemaOlder reports whether a schema version is known to be below major.minor.
 func isSchemaOlder(version string, major, minor int) bool {
-	var hasMajor, hasMinor int
-	_, err := fmt.Sscanf(version, "%d.%d", &hasMajor, &hasMinor)
-	return err == nil && cmp.Or(cmp.Compare(hasMajor, major), cmp.Compare(hasMinor, minor)) < 0
+	majorText, rest, _ := strings.Cut(version, ".")
+	minorText, _, _ := strings.Cut(rest, ".")
+	hasMajor, majorErr := strconv.Atoi(majorText)
+	hasMinor, minorErr := strconv.Atoi(minorText)
+	if majorErr != nil || minorErr != nil {
+		return false
+	}
+	return cmp.Or(cmp.Compare(hasMajor, major), cmp.Compare(hasMinor, minor)) < 0
 }
 
 // CanMarkPackets reports whether the QoS rows of a northbound schema can set the mark of a packet. That needs

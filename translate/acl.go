@@ -91,18 +91,21 @@ func (b *builder) addACL(name string, spec *model.ACLSpec) {
 	for _, r := range rows {
 		uuids = append(uuids, r.UUID)
 	}
-	b.aclUUIDs[model.ID{VPC: vpc, Name: name}] = uuids
+	b.aclRows[model.ID{VPC: vpc, Name: name}] = aclRows{uuids, b.hasReadChange}
 }
 
 // aclRowUUIDs returns the UUIDs of the rows of an ACL that another resource owns.
 func (b *builder) aclRowUUIDs(name string, spec *model.ACLSpec) []string {
 	id := model.ID{VPC: b.resource.Scope(), Name: name}
-	if b.aclUUIDs[id] == nil {
+	if _, isKnown := b.aclRows[id]; !isKnown {
 		// addACL remembers the UUIDs. The rows themselves must not become part of this fragment.
 		scratch := &builder{Translator: b.Translator, resource: b.resource}
 		scratch.addACL(name, spec)
 	}
-	return b.aclUUIDs[id]
+
+	rows := b.aclRows[id]
+	b.hasReadChange = b.hasReadChange || rows.hasReadChange
+	return rows.uuids
 }
 
 // buildACLRows returns the rows of the rules, followed by those of the defaults, and by the copies for opening packets.

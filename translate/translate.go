@@ -15,14 +15,22 @@ type Translator struct {
 
 	owner string
 	view  model.View
-	// aclUUIDs memoizes the rows of each ACL, to which all of its tiers refer.
-	aclUUIDs map[model.ID][]string
+	// aclRows memoizes the rows of each ACL, to which all of its tiers refer.
+	aclRows map[model.ID]aclRows
+	// hasReadChange is set if the present fragment may differ before the change; see CompareFragment.
+	hasReadChange bool
+}
+
+// aclRows identifies the rows of an ACL.
+type aclRows struct {
+	uuids         []string
+	hasReadChange bool
 }
 
 // New returns a Translator that resolves references in v, which must not change afterwards. owner
 // names the installation; it is part of every row's labels and UUID.
 func New(owner string, v model.View) *Translator {
-	return &Translator{owner: owner, view: v, aclUUIDs: map[model.ID][]string{}}
+	return &Translator{owner: owner, view: v, aclRows: map[model.ID]aclRows{}}
 }
 
 // Fragment returns the rows that r owns and the elements that it adds to sets. r must be

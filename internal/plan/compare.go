@@ -126,19 +126,23 @@ func (sp *scopePlanner) classifyAll(ctx context.Context) error {
 // translateAffected translates the affected resources before and after the change.
 // Resources that depend on a lost record cannot be translated, and keep their rows.
 func (sp *scopePlanner) translateAffected(ctx context.Context) error {
-	before := sp.planner.newTranslator(sp.before)
-	after := sp.planner.newTranslator(sp.after)
+	before := translate.New(sp.snap.Owner(), sp.before)
+	after := translate.NewAfterChange(sp.snap.Owner(), sp.before, sp.after)
+	before.SchemaVersion = sp.planner.db.SchemaVersion()
+	after.SchemaVersion = before.SchemaVersion
+
 	for _, c := range sp.affected {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 
+		var isSame bool
 		var oldErr, err error
 		if c.after != nil {
-			c.want, err = after.Fragment(c.after)
+			c.want, isSame, err = after.CompareFragment(c.before, c.after)
 		}
-		if len(sp.request.Mutations) == 0 { // a reconciliation changes no record
-			c.old = c.want
+		if isSame {
+			c.old = nbdb.Fragment{Rows: slices.Clone(c.want.Rows), Edges: slices.Clone(c.want.Edges)}
 			oldErr = err
 		} else if c.before != nil {
 			c.old, oldErr = before.Fragment(c.before)
@@ -163,13 +167,6 @@ func (sp *scopePlanner) translateAffected(ctx context.Context) error {
 
 	sp.affected = slices.DeleteFunc(sp.affected, func(c *change) bool { return sp.kept[c.id] != nil })
 	return nil
-}
-
-// newTranslator returns a translator whose rows fit the planner's database.
-func (p *planner) newTranslator(v model.View) *translate.Translator {
-	t := translate.New(p.snap.Owner(), v)
-	t.SchemaVersion = p.db.SchemaVersion()
-	return t
 }
 
 // dropUnchanged removes from the fragments whatever needs neither a change

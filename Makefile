@@ -343,14 +343,14 @@ fuzz: ## fuzz the parsers, for FUZZTIME=10s each
 SCALE ?= 1
 
 .PHONY: bench
-bench: OVN := sid
-bench: setup build ## measure the performance targets on the OVN of Debian sid; CASE=apply,start selects, SCALE=0.1 shrinks, OVN=25.03 selects that OVN (root)
-	@$(with-ovn) OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test ./hack/bench -vet=off -timeout 2h \
+bench: OVN := $(MAIN_OVN)
+bench: setup build ## measure the performance targets; CASE=apply,start selects, SCALE=0.1 shrinks, OVN=26.03 selects that OVN (root)
+	@$(with-ovn) OVN_VPC_TEST_PROGRAM='$(PROGRAM)' go test ./hack/bench -vet=off -timeout 3h \
 		-bench "Targets/($$(tr , '|' <<<'$(CASE)'))" -benchtime 1x -scale $(SCALE) -baseline '$(BASELINE)'
 
 .PHONY: test-bench
 test-bench: ## check at a small scale that the benchmark works (root)
-	@$(MAKE) --no-print-directory bench SCALE=0.02 OVN=sid
+	@$(MAKE) --no-print-directory bench SCALE=0.02
 
 .PHONY: microbench
 microbench: ## run the Go benchmarks of single packages

@@ -136,9 +136,14 @@ func (s samples) p99() float64 { return slices.Sorted(slices.Values(s))[(len(s)*
 
 func (s samples) String() string { return formatSeconds(s.median()) }
 
+func formatMB(megabytes float64) string { return fmt.Sprintf("%.0f MB", megabytes) }
+
 func formatSeconds(seconds float64) string {
-	if seconds < 1 {
+	switch {
+	case seconds < 0.01:
 		return fmt.Sprintf("%.2f ms", seconds*1000)
+	case seconds < 1:
+		return fmt.Sprintf("%.1f ms", seconds*1000)
 	}
-	return fmt.Sprintf("%.2f s", seconds)
+	return fmt.Sprintf("%.1f s", seconds)
 }

@@ -1,9 +1,11 @@
 package bench
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	ovsmodel "github.com/ovn-kubernetes/libovsdb/model"
 	"github.com/stretchr/testify/require"
 
+	"github.com/ovn-vpc/ovn-vpc/hack/lab"
 	"github.com/ovn-vpc/ovn-vpc/internal/sandbox"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/nbdb"
@@ -20,7 +23,10 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/translate"
 )
 
-var withNorthd, withoutNorthd = sandbox.Options{}, sandbox.Options{NoNorthd: true}
+var (
+	withNorthd    = sandbox.Options{NorthdPreload: lab.Jemalloc} // as the playbook runs it
+	withoutNorthd = sandbox.Options{NoNorthd: true}
+)
 
 func (s *suite) startOVN(b *testing.B, o sandbox.Options, n cost.Network) *cost.Fixture {
 	f := cost.NewFixture(b, s.path, o)
@@ -154,7 +160,10 @@ func (s *suite) measureAttach(b *testing.B) {
 
 func (s *suite) measureStart(b *testing.B) {
 	n := cost.Network{VPCs: scale(100), Tiers: 4, Attachments: 1000, Rules: 20}
-	f, attachments := s.startOVN(b, withoutNorthd, n), n.VPCs*n.Attachments
+	attachments := n.VPCs * n.Attachments
+	f := s.startWithModelSchema(b)
+	f.Apply(n.YAML())
+
 	var start, monitor samples
 	var server cost.Server
 	start.measure(func() { server = f.Serve() })
@@ -173,6 +182,16 @@ func (s *suite) measureStart(b *testing.B) {
 	require.Greater(b, c.Cache().Table(nbdb.LogicalSwitchPortTable).Len(), attachments)
 	s.addTimes(fmt.Sprintf("server start, %d attachments", attachments), start, monitor, 1)
 	s.addSize("server memory per attachment", resident/1e3/float64(attachments), 8, "kB")
+}
+
+// startWithModelSchema starts a northbound database with the schema of the generated models, whatever the version of OVN.
+func (s *suite) startWithModelSchema(b *testing.B) *cost.Fixture {
+	schema, err := os.ReadFile("../../nbdb/ovn-nb.ovsschema")
+	require.NoError(b, err)
+
+	f := cost.NewFixture(b, s.path, withoutNorthd)
+	f.Raw.Send(f.Raw.Encode("convert", nbdb.Northbound, json.RawMessage(schema)))
+	return cost.OpenFixture(b, s.path, f.Sandbox) // the conversion closes all connections
 }
 
 // newLibovsdbClient returns a client for the tables that a cost.Network fills.

@@ -71,7 +71,7 @@ type churn struct {
 // measureChurn lets guests come and go at a steady rate on three hypervisors. It fails if a guest
 // does not answer, or if an address has two owners in the responses, in the NB or on the wire.
 func (s *suite) measureChurn(b *testing.B) {
-	l := labtest.NewTestLab(b, lab.Options{Hypervisors: 3})
+	l := labtest.NewTestLab(b, lab.Options{Hypervisors: 3, Preload: lab.Jemalloc})
 	f := cost.OpenFixture(b, s.path, l.Sandbox())
 	f.Apply(churnSpecs)
 	for _, h := range l.Hypervisors {

@@ -27,6 +27,8 @@ var upstreamRouter = netip.MustParsePrefix("100.64.0.1/16")
 type failoverCosts struct {
 	northdCPU, controllerCPU samples // of a full recompute
 	northdMB, controllerMB   float64
+	vswitchdMB               float64
+	flows                    int // OpenFlow flows of a gateway chassis
 	outage                   samples
 }
 
@@ -39,15 +41,20 @@ func (s *suite) measureFailover(b *testing.B) {
 		return
 	}
 
-	suffix := fmt.Sprintf(" with and without jemalloc, %d VPCs", vpcs)
-	addMemory := func(daemon string, measured, baseline float64) {
-		s.addComparison("memory of "+daemon+suffix, fmt.Sprintf("%.0f MB", measured), fmt.Sprintf("%.0f MB", baseline), measured/baseline)
+	results := table{{fmt.Sprintf("%d VPCs on two gateway chassis", vpcs), "jemalloc", "glibc", "ratio"}}
+	addRow := func(name string, format func(float64) string, measured, baseline float64) {
+		results = append(results, []string{name, format(measured), format(baseline), fmt.Sprintf("%.2f", measured/baseline)})
 	}
-	s.addMedians("recompute of ovn-northd"+suffix, with.northdCPU, without.northdCPU)
-	addMemory("ovn-northd", with.northdMB, without.northdMB)
-	s.addMedians("recompute of a gateway's ovn-controller"+suffix, with.controllerCPU, without.controllerCPU)
-	addMemory("that ovn-controller", with.controllerMB, without.controllerMB)
-	s.addMedians("outage in a failover"+suffix, with.outage, without.outage)
+	formatCount := func(count float64) string { return fmt.Sprintf("%.0f", count) }
+
+	addRow("ovn-northd: full recompute", formatSeconds, with.northdCPU.median(), without.northdCPU.median())
+	addRow("ovn-northd: memory", formatMB, with.northdMB, without.northdMB)
+	addRow("ovn-controller: full recompute", formatSeconds, with.controllerCPU.median(), without.controllerCPU.median())
+	addRow("ovn-controller: memory", formatMB, with.controllerMB, without.controllerMB)
+	addRow("ovs-vswitchd: memory", formatMB, with.vswitchdMB, without.vswitchdMB)
+	addRow("OpenFlow flows", formatCount, float64(with.flows), float64(without.flows))
+	addRow("outage when the active chassis dies", formatSeconds, with.outage.median(), without.outage.median())
+	s.tables = append(s.tables, results)
 }
 
 // gatewayLab is a cloud whose gateways are on hv1 and hv2. Its only running guest is on hv3.
@@ -87,6 +94,8 @@ func (g *gatewayLab) measure() (costs failoverCosts) {
 	central := g.lab.Sandbox().Dir()
 	costs.northdCPU, costs.northdMB = g.measureRecomputes(central, "northd.pid", "northd.ctl")
 	costs.controllerCPU, costs.controllerMB = g.measureRecomputes(filepath.Join(g.lab.Dir(), "hv1"), "controller.pid", "ovn-controller.*.ctl")
+	costs.vswitchdMB = readResidentMB(g.b, g.lab, g.lab.Hypervisors[0], "vswitchd")
+	costs.flows = countFlows(g.b, g.lab.Hypervisors[0])
 
 	for range scale(3) {
 		g.waitUntilSettled()

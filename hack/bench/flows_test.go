@@ -31,8 +31,7 @@ func (s *suite) measureFlows(b *testing.B) {
 	_, err = l.Sandbox().NBCtl(b.Context(), append([]string{"--timeout=120"}, wait...)...)
 	require.NoError(b, err)
 	require.NoError(b, l.WaitHV(b.Context()))
-	flows, err := l.Hypervisors[0].CountFlows(b.Context())
-	require.NoError(b, err)
+	flows := countFlows(b, l.Hypervisors[0])
 	s.addRow(fmt.Sprintf("OpenFlow flows with security groups, %d local ports", tiers*localPorts),
 		fmt.Sprint(flows), "-", float64(flows)/target, fmt.Sprint("<= ", target), flows <= target)
 }

@@ -18,7 +18,7 @@ import (
 func (s *suite) measureHypervisor(b *testing.B) {
 	// vpcsPerApply keeps each step within the lab's time limits.
 	const vpcsPerApply = 50
-	l := labtest.NewTestLab(b, lab.Options{Hypervisors: 2, Encap: "geneve"})
+	l := labtest.NewTestLab(b, lab.Options{Hypervisors: 2, Encap: "geneve", Preload: lab.Jemalloc})
 	with, without := l.Hypervisors[0], l.Hypervisors[1]
 	for _, h := range l.Hypervisors {
 		// A unix socket has no inactivity probe, which a busy database would miss.
@@ -32,6 +32,9 @@ func (s *suite) measureHypervisor(b *testing.B) {
 	f.Apply(otherGatewayChassis + cost.CloudSpecs(0, 1))
 	plugFirstVPC(b, l)
 
+	results := table{{
+		"VPCs", "ovn-controller with ovn-monitor-all", "without", "ovs-vswitchd with", "without", "OpenFlow flows with", "without",
+	}}
 	vpcs := 1
 	for _, size := range []int{scale(100), scale(500), scale(1000)} {
 		for vpcs < size {
@@ -40,19 +43,21 @@ func (s *suite) measureHypervisor(b *testing.B) {
 			require.NoError(b, l.WaitHV(b.Context()))
 			vpcs = end
 		}
-		addRow := func(name, unit string, measure func(*lab.Hypervisor) float64) {
-			measured, baseline := measure(with), measure(without)
-			s.addComparison(fmt.Sprintf("%s with and without ovn-monitor-all, %d VPCs", name, vpcs),
-				fmt.Sprintf("%.0f %s", measured, unit), fmt.Sprintf("%.0f %s", baseline, unit), measured/baseline)
+
+		row := []string{fmt.Sprint(vpcs)}
+		for _, daemon := range []string{"controller", "vswitchd"} {
+			row = append(row, formatMB(readResidentMB(b, l, with, daemon)), formatMB(readResidentMB(b, l, without, daemon)))
 		}
-		addRow("ovn-controller", "MB", func(h *lab.Hypervisor) float64 { return readResidentMB(b, l, h, "controller") })
-		addRow("ovs-vswitchd", "MB", func(h *lab.Hypervisor) float64 { return readResidentMB(b, l, h, "vswitchd") })
-		addRow("OpenFlow", "flows", func(h *lab.Hypervisor) float64 {
-			flows, err := h.CountFlows(b.Context())
-			require.NoError(b, err)
-			return float64(flows)
-		})
+		row = append(row, fmt.Sprint(countFlows(b, with)), fmt.Sprint(countFlows(b, without)))
+		results = append(results, row)
 	}
+	s.tables = append(s.tables, results)
+}
+
+func countFlows(b *testing.B, h *lab.Hypervisor) int {
+	flows, err := h.CountFlows(b.Context())
+	require.NoError(b, err)
+	return flows
 }
 
 // plugFirstVPC spreads the attachments of the first VPC of a cloud over the hypervisors, and waits until they are up.

@@ -25,16 +25,16 @@ type requestCost struct {
 
 // measureRequests measures the everyday requests of an orchestrator.
 func (s *suite) measureRequests(b *testing.B) {
-	results := table{{"CPU time of a request by REST", "measured", "baseline", "ratio"}}
+	results := table{{"CPU time of a request by REST", "measured"}}
 	measured := listRequestCosts(b, "measured", s.path)
 	for _, c := range measured {
-		results = append(results, []string{c.name, formatSeconds(c.seconds), "-", "-"})
+		results = append(results, []string{c.name, formatSeconds(c.seconds)})
 	}
 
 	if *baselineFlag != "" {
+		results[0] = append(results[0], "baseline", "ratio")
 		for i, c := range listRequestCosts(b, "baseline", *baselineFlag) {
-			results[i+1][2] = formatSeconds(c.seconds)
-			results[i+1][3] = fmt.Sprintf("%.2f", measured[i].seconds/c.seconds)
+			results[i+1] = append(results[i+1], formatSeconds(c.seconds), fmt.Sprintf("%.2f", measured[i].seconds/c.seconds))
 		}
 	}
 	s.tables = append(s.tables, results)

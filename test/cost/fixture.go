@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/model/api"
 	"github.com/ovn-vpc/ovn-vpc/server/client"
 	"github.com/ovn-vpc/ovn-vpc/test/support/program"
+	"github.com/ovn-vpc/ovn-vpc/test/support/testflag"
 )
 
 // The first VPC and tier of a Network, in which single changes are measured.
@@ -69,8 +71,9 @@ type Fixture struct {
 	// Raw is a direct connection to the northbound database.
 	Raw *Conn
 
-	t    testing.TB
-	path string
+	t     testing.TB
+	path  string
+	proxy *proxy // set by startProxy
 }
 
 // NewFixture starts an empty OVN for the ovn-vpc binary at path.
@@ -140,7 +143,21 @@ type Server struct {
 // Serve starts a server with further flags, and waits until it is ready. The drift check is off,
 // because it would add to the counts.
 func (f *Fixture) Serve(flags ...string) Server {
-	return f.serveWithDefaults(append([]string{"--drift=off"}, flags...)...)
+	s := f.serveWithDefaults(append([]string{"--drift=off"}, flags...)...)
+	if f.proxy != nil {
+		f.waitForCache(s)
+	}
+	return s
+}
+
+// waitForCache waits until a server answers from its cache. A server is ready a moment earlier, and
+// a request in that moment would read the database instead.
+func (f *Fixture) waitForCache(s Server) {
+	require.Eventually(f.t, func() bool {
+		before := f.proxy.countOperations()
+		_, err := s.Process.Get(f.t.Context(), "/readyz")
+		return err == nil && f.proxy.countOperations() == before
+	}, testflag.Scale(time.Minute), 10*time.Millisecond)
 }
 
 // serveWithDefaults is like Serve, but leaves the drift check on.

@@ -92,6 +92,7 @@ func (p *proxy) forbid(text string) (stop func() bool) {
 func startProxy(t *testing.T, f *Fixture) *proxy {
 	p := newProxy(t, nbdb.Northbound, f.Sandbox.NB())
 	f.Remote = p.remote
+	f.proxy = p
 	return p
 }
 
@@ -133,6 +134,13 @@ func (p *proxy) take() (counted traffic) {
 	defer p.mu.Unlock()
 	counted, p.counted = p.counted, traffic{}
 	return counted
+}
+
+// countOperations returns the operations that the next call of take will include so far.
+func (p *proxy) countOperations() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.counted.Operations
 }
 
 // readLoads returns the loads since the proxy started.

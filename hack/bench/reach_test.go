@@ -10,7 +10,8 @@ import (
 	"github.com/ovn-vpc/ovn-vpc/test/cost"
 )
 
-// measureReach spreads every security group over all tiers, with interleaved addresses.
+// measureReach spreads every security group over all tiers, with interleaved addresses. Each group names three
+// groups, because a fourth would exceed model.MaxHypervisorMatches.
 func (s *suite) measureReach(b *testing.B) {
 	const tiers, groups = 10, 20
 	attachments := scale(10_000)
@@ -22,7 +23,7 @@ func (s *suite) measureReach(b *testing.B) {
 	}
 	for i := range groups {
 		rules := "{protocol: tcp, ports: [22], tiers: [tier-0]}"
-		for k := range 4 {
+		for k := range 3 {
 			rules += fmt.Sprintf(", {protocol: tcp, ports: [%d], securityGroups: [group-%d]}", 8000+k, (i+k)%groups)
 		}
 		add("SecurityGroup", fmt.Sprint("group-", i), "rules: [%s]", rules)

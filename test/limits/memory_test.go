@@ -22,7 +22,7 @@ import (
 )
 
 // TestLimitsBoundTheFlows applies the largest valid VPC of several shapes, and logs the
-// numbers for docs/design/performance.md.
+// numbers for docs/how-to/sizing.md.
 func TestLimitsBoundTheFlows(t *testing.T) {
 	testflag.LongOnly(t)
 	const flowsPerMatch = 2

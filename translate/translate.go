@@ -23,7 +23,8 @@ type Translator struct {
 
 // aclRows identifies the rows of an ACL.
 type aclRows struct {
-	uuids         []string
+	uuids []string
+	// hasReadChange is passed on to each tier that uses the UUIDs, because that tier does not repeat the ACL's reads.
 	hasReadChange bool
 }
 

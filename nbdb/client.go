@@ -93,6 +93,7 @@ func New(o Options) (*Client, error) {
 		rand.Shuffle(len(remotes), func(i, k int) { remotes[i], remotes[k] = remotes[k], remotes[i] })
 	}
 	o.InactivityTimeout = cmp.Or(o.InactivityTimeout, defaultInactivityTimeout)
+	o.KeepaliveInterval = cmp.Or(o.KeepaliveInterval, o.InactivityTimeout/10)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 
 	c := &Client{options: o, remotes: remotes, tls: config, connecting: make(chan struct{}, 1)}

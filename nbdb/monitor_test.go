@@ -338,6 +338,27 @@ func TestIdleAndBlockedMonitorsStayConnected(t *testing.T) {
 	blocked.requireCurrent()
 }
 
+// The timeout starts with the server's last message, which can be well before the server gets busy.
+func TestIdleMonitorSurvivesSilenceBelowTheTimeout(t *testing.T) {
+	t.Parallel()
+	timeout := testflag.Scale(5 * time.Second)
+	s := startServer(t, installedSchema())
+	r := startRecorder(t, dial(t, Options{Remotes: s.remote(), InactivityTimeout: timeout}), allTables()...)
+	requireMonitorLasts := func(d time.Duration) {
+		select {
+		case <-r.done:
+			t.Error(r.err)
+		case <-time.After(d):
+		}
+	}
+
+	requireMonitorLasts(timeout * 45 / 100)
+	s.signal(syscall.SIGSTOP)
+	requireMonitorLasts(timeout * 60 / 100)
+	s.signal(syscall.SIGCONT)
+	r.requireCurrent()
+}
+
 // slowHandler takes longer for an update than the server waits for an echo reply.
 type slowHandler struct{ synced chan error }
 

@@ -41,6 +41,9 @@ type Options struct {
 	// InactivityTimeout is the time after which a server that sends nothing counts
 	// as unresponsive. The default is 10 seconds.
 	InactivityTimeout time.Duration
+	// KeepaliveInterval is the time between two echo requests. The default is a tenth of InactivityTimeout.
+	// The timeout starts with the last response, so a busy server has only the difference of both for one request.
+	KeepaliveInterval time.Duration
 	// Logger receives debug messages, and a line for each monitor that resumes. It may be nil.
 	Logger *slog.Logger
 

@@ -211,7 +211,7 @@ func (s *session) sync(ctx context.Context) error {
 
 // sendKeepalives sends echo requests until the session ends.
 func (s *session) sendKeepalives() {
-	for sleep.For(s.ctx, s.options.InactivityTimeout/2) {
+	for sleep.For(s.ctx, s.options.KeepaliveInterval) {
 		s.rpc.Go("echo", []any{}, nil, nil)
 	}
 }

@@ -120,6 +120,8 @@ const (
 	readyTimeout = 20 * time.Second
 	// southboundInactivityTimeout is long, because a busy server must not make all agents reconnect.
 	southboundInactivityTimeout = 30 * time.Second
+	// southboundKeepaliveInterval is long, because the server has to answer every agent.
+	southboundKeepaliveInterval = 15 * time.Second
 )
 
 // Agent runs the services of one installation on one hypervisor. Use New to create it.
@@ -152,6 +154,7 @@ func New(opts Options) (*Agent, error) {
 	a.opts.Southbound.AnyMember = true // All agents together would overload the leader.
 	a.opts.Southbound.Logger = opts.Log
 	a.opts.Southbound.InactivityTimeout = southboundInactivityTimeout
+	a.opts.Southbound.KeepaliveInterval = southboundKeepaliveInterval
 
 	if err := registerPanicCounters(opts.Registerer, a.panics); err != nil {
 		return nil, fmt.Errorf("registering metrics: %w", err)

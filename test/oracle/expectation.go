@@ -54,7 +54,7 @@ func (p Packet) needsHandshake() bool {
 	return hasHandshake && !p.Header.Fragment
 }
 
-// LosesHandshake reports whether a stateless ACL drops the reply to a TCP or SCTP packet on one of its regular paths.
+// LosesHandshake reports whether an ACL drops the reply to a TCP or SCTP packet on one of its regular paths.
 // The generated rules treat all usual client ports alike.
 func (a Answer) LosesHandshake(p Packet) bool {
 	if !p.needsHandshake() {
@@ -66,7 +66,14 @@ func (a Answer) LosesHandshake(p Packet) bool {
 		return g != nil && g.Tier.ACL.Stateless && g.Tier.Decide(direction, reply).Action != model.Allow
 	}
 	for _, path := range a.Regular {
-		if !path.Routed || path.ToResolver {
+		isReplyRouted := path.Routed
+		if path.isAsymmetric() {
+			if !path.Sender.Tier.ACL.Stateless { // its connection tracking sees only one direction
+				return true
+			}
+			isReplyRouted = !path.Routed
+		}
+		if !isReplyRouted || path.ToResolver {
 			continue
 		}
 
@@ -80,6 +87,28 @@ func (a Answer) LosesHandshake(p Packet) bool {
 		}
 	}
 	return false
+}
+
+// isAsymmetric reports whether a path stays in one tier, and one of its two addresses is behind a next hop.
+// The other address must be in the tier, and belong to none of the next hops.
+func (path Path) isAsymmetric() bool {
+	staysInTier := path.Sender != nil && path.Receiver != nil && path.Sender.Tier == path.Receiver.Tier
+	if !staysInTier || path.Translated || path.Diversion != NotDiverted {
+		return false
+	}
+
+	tier := path.Sender.Tier
+	takesDetour := func(own, remote netip.Addr) bool {
+		e, _ := tier.VPC.lookUp(remote)
+		for _, hop := range e.nextHops {
+			hasOwn := func(g *Guest) bool { return g.Enabled && slices.Contains(g.ListAddresses(), own) }
+			if slices.ContainsFunc(tier.VPC.findOwners(hop), hasOwn) {
+				return false
+			}
+		}
+		return len(e.nextHops) > 0 && tier.VPC.FindTier(own) == tier
+	}
+	return path.LeavesSender() && (takesDetour(path.Packet.Src, path.Packet.Dst) || takesDetour(path.Packet.Dst, path.Packet.Src))
 }
 
 // LacksReturnRoute reports whether a router leads the reply to a TCP or SCTP packet away from the guest that has

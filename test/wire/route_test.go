@@ -1,9 +1,12 @@
 package wire_test
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -65,6 +68,7 @@ func (w *wireLab) testStaticRoutes(t *testing.T) {
 	}()
 	w.apply(t, routeYAML("office", "172.16.0.0/16", "fd99::/64", "nextHops: [{attachment: vpn-1}]")+
 		routeYAML("drop", "172.16.66.0/24", "fd99::66:0/112", "blackhole: true"))
+	w.checkClientInTierOfAppliance(t, office)
 	w.checkRoutedTrafficObeysACLs(t, vpn1, office)
 	w.checkECMPDefaultRoute(t, vpn1, vpn2, office)
 }
@@ -73,6 +77,46 @@ func (w *wireLab) testStaticRoutes(t *testing.T) {
 func (w *wireLab) countRouted(t *testing.T, from, to *guest, src, dst netip.Addr) int {
 	t.Helper()
 	return w.countDelivered(t, from, to, from.viaRouter(w.udpProbe(src, dst)))
+}
+
+// checkClientInTierOfAppliance checks the connections between db1 and the office, whose packets pass the router only on
+// the way to the office.
+func (w *wireLab) checkClientInTierOfAppliance(t *testing.T, office *guest) {
+	onlyRequests := aclSpec{stateless: true, egress: "allow", rules: []string{fmt.Sprintf("{protocol: tcp, ports: [%d]}", echoPort)}}
+
+	w.applyACLs(t, aclSpec{}, aclSpec{}, allowAll())
+	require.Error(t, echoBulk(t, w.db1, office, time.Second), "connection tracking misses the replies")
+	require.Error(t, echoBulk(t, office, w.db1, time.Second), "connection tracking misses the requests")
+
+	w.applyACLs(t, aclSpec{}, aclSpec{}, onlyRequests)
+	require.NoError(t, echoBulk(t, w.db1, office, waitTimeout), "the replies bypass the ACL")
+	require.Error(t, echoBulk(t, office, w.db1, time.Second), "the ACL drops the replies")
+
+	w.applyACLs(t, aclSpec{}, aclSpec{}, aclSpec{stateless: true, ingress: "allow", egress: "allow"})
+	require.NoError(t, echoBulk(t, office, w.db1, waitTimeout))
+}
+
+// echoBulk exchanges more data over TCP than the 64 kB that connection tracking accepts without seeing an acknowledgment.
+func echoBulk(t *testing.T, client, server *guest, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
+	defer cancel()
+	conn, err := client.Dial(ctx, "tcp", netip.AddrPortFrom(server.v4, echoPort))
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	require.NoError(t, conn.SetDeadline(time.Now().Add(timeout)))
+
+	chunk := make([]byte, 1000)
+	for range 100 {
+		if _, err := conn.Write(chunk); err != nil {
+			return err
+		}
+		if _, err := io.ReadFull(conn, chunk); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkRoutedTrafficObeysACLs checks that the ACLs of both tiers and the blackhole route apply to

@@ -219,7 +219,7 @@
 // # Expectations
 //
 // Allowed traffic needs more than rules and a way: somebody who holds the destination (holder.go), the replies
-// of a handshake (reply.go), and any guest that DHCP announces as a router (announced_router.go).
+// of a handshake (reply.go, asymmetric_route.go), and any guest that DHCP announces as a router (announced_router.go).
 // A private address that takes the default route to the internet has no holder ([model.RoutingTable.ExplainDeadEnd]).
 // [Policy.FindViolation] returns all packets that contradict an expectation, so that a gate can compare them (violation.go).
 //

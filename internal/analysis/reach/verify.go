@@ -319,6 +319,8 @@ func (p *Policy) verifyPair(v *verdict, from, to *endpoint, wanted traffic.Set) 
 		v.addProblem(fmt.Sprintf("both endpoints are in tier %s, and ACLs do not filter traffic within a tier", from.guest.tier), all)
 	case isSameGuest(from, to):
 		// The traffic never leaves the guest, so there is nothing to check.
+	case expectAllow && p.isAsymmetric(from, to):
+		v.verifyAsymmetric(from, to, wanted)
 	case expectAllow:
 		src, dst := v.ev.connect(from, to)
 		v.addViolations(v.findViolations(src, dst, wanted))
@@ -363,13 +365,15 @@ func (p *Policy) verifyDeniedFloating(v *verdict, from, to, floating *endpoint, 
 func (v *verdict) findViolations(from, to *endpoint, wanted traffic.Set) []violation {
 	expectAllow := v.Expect == model.Allow
 	found := v.ev.findViolations(from, to, wanted, expectAllow)
-
-	// A report mentions the replies only once the requests pass.
-	needsReplies := len(found) == 0 || v.exact != nil
-	if expectAllow && needsReplies {
+	if expectAllow && v.needsReplies(found) {
 		found = append(found, v.ev.findUnanswered(from, to, wanted)...)
 	}
 	return found
+}
+
+// needsReplies reports whether the replies must be checked too. A report mentions them only once the requests pass.
+func (v *verdict) needsReplies(blockedRequests []violation) bool {
+	return len(blockedRequests) == 0 || v.exact != nil
 }
 
 // findViolations returns the wanted requests whose outcome contradicts the expectation.

@@ -2,6 +2,7 @@ package reach_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -112,5 +113,51 @@ spec:
 		require.False(t, ssh.Holds, to)
 		require.Contains(t, strings.Join(ssh.Reasons(), "; "), "to fe80::/64", to)
 		require.True(t, verifyOne(t, p, "v", "attachment/member", to, "tcp 80", model.Deny).Holds, to)
+	}
+}
+
+func TestAllowFollowsRepliesOfNextHopInSameTier(t *testing.T) {
+	const specs = `-- spec.yaml --
+{apiVersion: ovn-vpc/v1, kind: VPC, metadata: {name: v}, spec: {cidrs: [10.0.0.0/16]}}
+---
+{apiVersion: ovn-vpc/v1, kind: ACL, metadata: {name: edge, vpc: v}, spec: {%s}}
+---
+{apiVersion: ovn-vpc/v1, kind: Tier, metadata: {name: edge, vpc: v}, spec: {cidrs: [10.0.9.0/24], acl: edge, %s}}
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: vpn, vpc: v},
+  spec: {tier: edge, addresses: [10.0.9.11], allowedAddresses: [172.16.0.0/16]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: client, vpc: v}, spec: {tier: edge, addresses: [10.0.9.12]}}
+---
+{apiVersion: ovn-vpc/v1, kind: Route, metadata: {name: office, vpc: v}, spec: {destination: 172.16.0.0/16, nextHops: [{attachment: vpn}]}}
+`
+	const (
+		stateful     = "defaults: {ingress: allow, egress: allow}"
+		stateless    = "stateless: true, " + stateful
+		onlyRequests = "stateless: true, defaults: {ingress: deny, egress: allow}, rules: [{protocol: tcp, ports: [22]}]"
+		directRoute  = "dhcp: {routes: [{destination: 172.16.0.0/16, nextHop: 10.0.9.11}]}"
+		office       = "172.16.0.5"
+		stalls       = "sees only one direction"
+	)
+	for _, c := range []struct{ name, acl, tier, from, to, traffic, want string }{
+		{name: "stateful, outbound", acl: stateful, from: "client", to: office, traffic: "tcp 22", want: stalls},
+		{name: "stateful, inbound", acl: stateful, from: office, to: "client", traffic: "tcp 22", want: stalls},
+		{name: "stateful, the whole tier", acl: stateful, from: "edge", to: office, traffic: "tcp 22", want: stalls},
+		{name: "from the next hop", acl: stateful, from: "vpn", to: office, traffic: "tcp 22"},
+		{name: "to the address of the next hop", acl: stateful, from: office, to: "10.0.9.11", traffic: "tcp 22"},
+		{name: "no handshake", acl: stateful, from: "client", to: office, traffic: "udp 514"},
+		{name: "direct route, outbound", acl: stateful, tier: directRoute, from: "client", to: office, traffic: "tcp 22"},
+		{name: "direct route, inbound", acl: stateful, tier: directRoute, from: office, to: "client", traffic: "tcp 22"},
+		{name: "stateless, inbound", acl: stateless, from: office, to: "client", traffic: "tcp 22"},
+		{name: "replies bypass the ACL", acl: onlyRequests, from: "client", to: office, traffic: "tcp 22"},
+		{name: "requests pass the ACL", acl: onlyRequests, from: "client", to: office, traffic: "tcp 80", want: "blocked by edge/ingress default"},
+		{name: "replies pass the ACL", acl: onlyRequests, from: office, to: "client", traffic: "tcp 22", want: "edge/ingress default"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := loadArchiveDir(t, txtar.Parse(fmt.Appendf(nil, specs, c.acl, c.tier)), "")
+			v := verifyOne(t, p, "v", c.from, c.to, c.traffic, model.Allow)
+			require.Equal(t, c.want == "", v.Holds, v.Reasons())
+			require.Contains(t, strings.Join(v.Reasons(), "; "), c.want)
+		})
 	}
 }

@@ -481,6 +481,7 @@ func (v *Validator) sharesClaim(holder ID, c Claim) bool {
 }
 
 // isSchemaOlder reports whether a schema version is known to be below major.minor.
+// The translation of every rule asks, so fmt.Sscanf would be too slow.
 func isSchemaOlder(version string, major, minor int) bool {
 	majorText, rest, _ := strings.Cut(version, ".")
 	minorText, _, _ := strings.Cut(rest, ".")

@@ -54,28 +54,21 @@ func newReleaseIndex() *releaseIndex {
 // update makes the index stand for other fields, which differ only in the named ones.
 func (x *releaseIndex) update(fields map[string]string, changed []string) {
 	for _, name := range changed {
-		x.remove(name, x.fields[name])
-		x.add(name, fields[name])
+		if r, addresses := parseListField(name, x.fields[name]); r != nil {
+			x.newestFirst.Delete(r)
+			for _, address := range addresses {
+				x.byAddress.Delete(releasedAddress{address, r})
+			}
+		}
+
+		if r, addresses := parseListField(name, fields[name]); r != nil {
+			x.newestFirst.Set(r)
+			for _, address := range addresses {
+				x.byAddress.Set(releasedAddress{address, r})
+			}
+		}
 	}
 	x.fields = fields
-}
-
-func (x *releaseIndex) add(name, text string) {
-	if r, addresses := parseListField(name, text); r != nil {
-		x.newestFirst.Set(r)
-		for _, address := range addresses {
-			x.byAddress.Set(releasedAddress{address, r})
-		}
-	}
-}
-
-func (x *releaseIndex) remove(name, text string) {
-	if r, addresses := parseListField(name, text); r != nil {
-		x.newestFirst.Delete(r)
-		for _, address := range addresses {
-			x.byAddress.Delete(releasedAddress{address, r})
-		}
-	}
 }
 
 // parseListField returns nil for a field that is empty, or no part of a list.
@@ -115,15 +108,14 @@ func (e *entry) inheritReleaseCache(previous *entry) {
 
 // indexReleases returns an index of the list in an entry, which may be nil. The caller may update the index.
 func (e *entry) indexReleases() *releaseIndex {
-	if e == nil || e.releases == nil {
-		index := newReleaseIndex()
-		if e != nil {
-			index.update(e.fields, listChangedFields(nil, e.fields))
-		}
-		return index
+	if e == nil {
+		return newReleaseIndex()
 	}
 
 	c := e.releases
+	if c == nil {
+		c = &releaseCache{index: newReleaseIndex()}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.marker != e {

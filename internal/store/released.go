@@ -120,6 +120,7 @@ type quarantineGroup struct {
 // A VPC that starts and stops guests all day thus has about keepAfterEdit fields, which never push out those of a
 // prune. A VPC that shrinks has room for all that it has lost, even if the guests were deleted one by one.
 func (r release) maxNewerReleases(now time.Time, size int) int {
+	// Integers are faster than times, and a write checks every release.
 	if r.time < now.Unix()-int64(maxReleaseAge/time.Second) {
 		return keepAfterEdit
 	}

@@ -345,11 +345,11 @@ func diffFields(old, e *entry) txn.EntryChange {
 
 // listChangedFields returns the names of the fields that were added, changed or removed.
 func listChangedFields(before, after map[string]string) (names []string) {
-	removed := len(before)
+	unmatched := len(before) // lets the second loop end early, because a marker can have thousands of fields
 	for name, value := range after {
 		previous, existed := before[name]
 		if existed {
-			removed--
+			unmatched--
 		}
 		if !existed || previous != value {
 			names = append(names, name)
@@ -357,12 +357,12 @@ func listChangedFields(before, after map[string]string) (names []string) {
 	}
 
 	for name := range before {
-		if removed == 0 {
+		if unmatched == 0 {
 			break
 		}
 		if _, remains := after[name]; !remains {
 			names = append(names, name)
-			removed--
+			unmatched--
 		}
 	}
 	return names

@@ -36,8 +36,10 @@ type failoverCosts struct {
 func (s *suite) measureFailover(b *testing.B) {
 	vpcs := scale(100)
 	var with, without failoverCosts
-	if !b.Run("jemalloc", func(b *testing.B) { with = s.startGateways(b, vpcs, lab.Jemalloc).measure() }) ||
-		!b.Run("glibc", func(b *testing.B) { without = s.startGateways(b, vpcs, "").measure() }) {
+	if !b.Run("jemalloc", func(b *testing.B) { with = s.startGateways(b, vpcs, lab.Jemalloc).measure() }) {
+		return
+	}
+	if !b.Run("glibc", func(b *testing.B) { without = s.startGateways(b, vpcs, "").measure() }) {
 		return
 	}
 

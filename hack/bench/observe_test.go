@@ -70,12 +70,11 @@ type observedHost struct {
 // or connections.
 func (s *suite) measureObserve(b *testing.B) {
 	const minFlows = 43_000
-	l := labtest.NewTestLab(b, lab.Options{Hypervisors: 1})
+	l := labtest.NewTestLab(b, lab.Options{Hypervisors: 1, Preload: lab.Jemalloc})
 	h := &observedHost{Fixture: cost.OpenFixture(b, s.path, l.Sandbox()), b: b, path: s.path, lab: l}
 	vpcs := scale(20)
 	h.addVPCs(vpcs)
-	flows, err := l.Hypervisors[0].CountFlows(b.Context())
-	require.NoError(b, err)
+	flows := countFlows(b, l.Hypervisors[0])
 	require.GreaterOrEqual(b, flows, scale(minFlows))
 	addUsage := func(name string, cpuPercent float64) {
 		s.addSize("agent CPU, "+name, cpuPercent, maxAgentCPUPercent, "%")

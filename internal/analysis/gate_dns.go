@@ -18,9 +18,20 @@ func (c Change) changesResolver(id model.ID) bool {
 		return false
 	}
 
-	hadResolver := model.DNSDomain(c.Before.Get(model.VPCID(c.VPC))) != ""
-	hasResolver := model.DNSDomain(c.After.Get(model.VPCID(c.VPC))) != ""
-	return hadResolver != hasResolver || !slices.Equal(model.DNSForwarders(c.Before, c.VPC), model.DNSForwarders(c.After, c.VPC))
+	changesForwarders := !slices.Equal(model.DNSForwarders(c.Before, c.VPC), model.DNSForwarders(c.After, c.VPC))
+	return changesForwarders || c.hasResolver(c.Before) != c.hasResolver(c.After)
+}
+
+// cutsOffResolver reports whether the change removes the VPC's resolver, or changes servers to which it has forwarded.
+func (c Change) cutsOffResolver() bool {
+	forwarders := model.DNSForwarders(c.Before, c.VPC)
+	changesForwarders := len(forwarders) > 0 && !slices.Equal(forwarders, model.DNSForwarders(c.After, c.VPC))
+	removesResolver := c.hasResolver(c.Before) && !c.hasResolver(c.After)
+	return changesForwarders || removesResolver
+}
+
+func (c Change) hasResolver(v model.View) bool {
+	return model.DNSDomain(v.Get(model.VPCID(c.VPC))) != ""
 }
 
 func (c Change) changesUpstreamDNSServers() bool {

@@ -38,14 +38,6 @@ func (c Change) describeRewiredTraffic(e edit, recordedGuests map[string]bool) s
 	return ""
 }
 
-// cutsOffResolver reports whether the change removes the VPC's resolver, or changes servers to which it has forwarded.
-func (c Change) cutsOffResolver() bool {
-	hasResolver := func(v model.View) bool { return model.DNSDomain(v.Get(model.VPCID(c.VPC))) != "" }
-	forwarders := model.DNSForwarders(c.Before, c.VPC)
-	changesForwarders := len(forwarders) > 0 && !slices.Equal(forwarders, model.DNSForwarders(c.After, c.VPC))
-	return changesForwarders || hasResolver(c.Before) && !hasResolver(c.After)
-}
-
 // RewiresNetwork reports whether the change connects an external network differently, although AffectsReach may be false.
 func (c Change) RewiresNetwork() bool { return slices.ContainsFunc(c.listEdits(), rewiresNetwork) }
 

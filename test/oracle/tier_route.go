@@ -47,7 +47,8 @@ func (v *VPC) divert(path Path, in link, r *route) []Path {
 		return path.end(api.OutcomeDropped)
 	}
 	isUntranslatedCall := in.tier == nil && contains(v.prefixes, src)
-	if isUntranslatedCall || in.tier != nil && !in.tier.isBehind(src) {
+	hasForeignSource := in.tier != nil && !in.tier.isBehind(src)
+	if isUntranslatedCall || hasForeignSource {
 		return path.end(api.OutcomeDropped)
 	}
 	if in.tier != nil && in.tier.isRouterAddress(src) {

@@ -34,7 +34,7 @@ const (
 
 func TestClosedWatchesDoNotLeak(t *testing.T) {
 	testflag.LongOnly(t)
-	t.Setenv("GOGC", "100") // the server's default collects rarely, which would hide a leak
+	t.Setenv("GOGC", "100") // make sets GOGC=400, which would hide a leak
 	f := newFleet(t, 1, sandbox.Options{NoNorthd: true})
 	s, c, ctx := f.servers[0], f.clients[0], t.Context()
 	require.NoError(t, f.runCLI(ctx, "apply", "-f", "../../examples/three-tier", "--nb", f.sandbox.NB()))

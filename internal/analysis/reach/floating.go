@@ -85,8 +85,10 @@ func (b *policyBuilder) addFloatingIPs() error {
 	// A call without NAT comes back from the gateway with a private source. Source validation drops it if
 	// it protects that address, and a tier route takes no address of the VPC from the gateway.
 	private := iputil.SetOf(view.Get(model.VPCID(p.vpc)).Spec.(*model.VPCSpec).CIDRs)
-	p.public.callers[toHolder] = iputil.Complement(iputil.Subtract(b.findProtectedSources(), nat.translated))
-	p.public.callers[toNextHop] = iputil.Complement(iputil.Subtract(private, nat.translated))
+	droppedBySourceValidation := iputil.Subtract(b.findProtectedSources(), nat.translated)
+	droppedByTierRoute := iputil.Subtract(private, nat.translated)
+	p.public.callers[toHolder] = iputil.Complement(droppedBySourceValidation)
+	p.public.callers[toNextHop] = iputil.Complement(droppedByTierRoute)
 
 	return p.addFloatingEndpoints(nat)
 }
@@ -177,10 +179,10 @@ func (e *endpoint) listFloating(role delivery) (floating []*endpoint) {
 // matchFloating pairs the floating IPs of an endpoint in two policies. A floating IP that moves between
 // its guests counts as removed and added, because its traffic now reaches another guest.
 func (v *endpointVersions) matchFloating(before, after *Policy) []*endpointVersions {
-	matched := separateMovedAddresses(slices.Concat(
-		matchEndpoints(v.before.listFloating(toHolder), v.after.listFloating(toHolder)),
-		matchEndpoints(v.before.listFloating(toNextHop), v.after.listFloating(toNextHop)),
-	), (*endpoint).overlaps)
+	ofHolders := matchEndpoints(v.before.listFloating(toHolder), v.after.listFloating(toHolder))
+	ofNextHops := matchEndpoints(v.before.listFloating(toNextHop), v.after.listFloating(toNextHop))
+	matched := separateMovedAddresses(slices.Concat(ofHolders, ofNextHops), (*endpoint).overlaps)
+
 	for _, pair := range matched {
 		if pair.before == nil || pair.after == nil {
 			continue

@@ -97,9 +97,11 @@ func TestClosingClassIsNotSingleIfAGuestJoinsIt(t *testing.T) {
 	two := strings.Replace(one, "v/app-3: ", "v/app-3: securityGroups: [closed], ", 1)
 	class := api.Endpoint{Kind: api.EndpointTier, Name: "app", Groups: "closed"}
 
-	for _, change := range [][2]string{{one, two}, {two, one}} {
-		d, err := reach.Diff(t.Context(), buildRecordedPolicy(t, change[0]), buildRecordedPolicy(t, change[1]), api.EndpointTier)
+	listClosingClasses := func(before, after string) []api.Class {
+		d, err := reach.Diff(t.Context(), buildRecordedPolicy(t, before), buildRecordedPolicy(t, after), api.EndpointTier)
 		require.NoError(t, err)
-		require.NotContains(t, d.ClosingClasses, api.Class{Endpoint: class, Members: 1})
+		return d.ClosingClasses
 	}
+	require.Contains(t, listClosingClasses(one, two), api.Class{Endpoint: class}, "a class that gains a member is not counted")
+	require.Contains(t, listClosingClasses(two, one), api.Class{Endpoint: class, Members: 2})
 }

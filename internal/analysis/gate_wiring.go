@@ -26,7 +26,7 @@ func (c Change) describeRewiredTraffic(e edit, recordedGuests map[string]bool) s
 	}
 
 	// The resolver forwards to the servers of its VPC, or to those of the public gateway's network.
-	concernsResolver := e.id.Kind == model.KindVPC || e.id.Kind == model.KindGateway || e.id.Kind == model.KindExternalNetwork
+	concernsResolver := e.id.Kind == model.KindVPC || e.id.Kind == model.KindExternalNetwork || isPublicGateway(e.before) || isPublicGateway(e.after)
 	switch {
 	case rewiresNetwork(e):
 		return "all traffic through the network"
@@ -36,6 +36,10 @@ func (c Change) describeRewiredTraffic(e edit, recordedGuests map[string]bool) s
 		return "the queries to the VPC's resolver, which are not recorded"
 	}
 	return ""
+}
+
+func isPublicGateway(r *model.Resource) bool {
+	return r != nil && r.Kind == model.KindGateway && r.Spec.(*model.GatewaySpec).Type == model.GatewayPublic
 }
 
 // RewiresNetwork reports whether the change connects an external network differently, although AffectsReach may be false.

@@ -65,6 +65,19 @@ func TestCheckGapsRefusesNewWiringWithoutAnyGap(t *testing.T) {
 	}
 }
 
+func TestCheckGapsDoesNotBlamePrivateGatewayForTheResolver(t *testing.T) {
+	forwarding := []string{
+		"Network net: ", "Network net: dnsServers: [9.9.9.9], routablePrefixes: [10.0.0.0/16], ",
+		"mtu", "dns: {enabled: true}, mtu",
+	}
+	specs := strings.NewReplacer(slices.Concat(gapSetups["none"], forwarding)...).Replace(gapSpecs)
+	before := loadGapSpecs(t, specs)
+	after := loadGapSpecs(t, strings.Replace(specs, "Gateway v/", "Gateway v/office: type: private, network: net\n#Gateway v/", 1))
+
+	problems := checkGaps(t, before, after, listIDs(before, after), syslogCall)
+	require.Equal(t, 1, strings.Count(problems, "the VPC's resolver"), problems)
+}
+
 func TestPredictDenialsChecksTheRepliesToEveryClientPort(t *testing.T) {
 	specs := strings.NewReplacer(gapSetups["stateless"]...).Replace(gapSpecs)
 	recorded := &api.ConnectionList{Items: []api.Connection{syslogCall}}

@@ -20,20 +20,26 @@ const KeyEdgeColumn = KeyPrefix + "edge-column"
 
 // EdgesOf returns the elements of the row's reference columns that are Set or Owning, and of its KeyEdgeColumn.
 func EdgesOf(r Row) []Edge {
-	var edges []Edge
-	if column := r.IDs()[KeyEdgeColumn]; slices.Contains(layoutOf(r).columns, column) {
-		values, _ := columnValue(r, column).([]string)
-		for _, value := range values {
-			edges = append(edges, Edge{Table: r.Table(), From: r.ID(), Column: column, Target: value})
-		}
-	}
-
+	edges := ValueEdgesOf(r, r.IDs()[KeyEdgeColumn])
 	for _, ref := range referencesByTable()[r.Table()] {
 		if ref.Set || ref.Owning {
 			for _, target := range ref.Targets(r) {
 				edges = append(edges, Edge{Table: ref.Table, From: r.ID(), Column: ref.Column, Target: target})
 			}
 		}
+	}
+	return edges
+}
+
+// ValueEdgesOf returns the elements of a set of plain values. It returns nil if the row has no such column.
+func ValueEdgesOf(r Row, column string) (edges []Edge) {
+	if !slices.Contains(layoutOf(r).columns, column) {
+		return nil
+	}
+
+	values, _ := columnValue(r, column).([]string)
+	for _, value := range values {
+		edges = append(edges, Edge{Table: r.Table(), From: r.ID(), Column: column, Target: value})
 	}
 	return edges
 }

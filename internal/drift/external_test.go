@@ -100,6 +100,8 @@ func TestRepairRestoresTheSetOfFloatingIPs(t *testing.T) {
 		"add " + set + " addresses 10.0.0.0/8": "column addresses has the unexpected value 10.0.0.0/8",
 		"clear " + set + " addresses":          "column addresses is missing 203.0.113.",
 		"destroy " + set:                       "the row is missing",
+
+		"clear " + set + " external_ids -- add " + set + " addresses 0.0.0.0/0": "has the unexpected value 0.0.0.0/0",
 	} {
 		f.nbctl(command)
 		f.Contains(f.trafficDrift("v", "v"), finding, command)
@@ -123,6 +125,54 @@ func TestRepairKeepsTheAddressOfANewFloatingIP(t *testing.T) {
 
 	f.Contains(f.nbctl("get Address_Set <gateway/v/g/floating-ips> addresses"), "203.0.113.99")
 	f.Empty(f.findings())
+}
+
+// newFloatingFixture has the floating IP "x" with 203.0.113.50, which leads to a virtual IP of the attachment "w".
+// It returns a function that reads the set of addresses that pass the guard.
+func newFloatingFixture(t *testing.T) (f *fixture, readSet func() string) {
+	f = newExternalFixture(t, sandbox.Options{NoNorthd: true})
+	f.NoError(f.cascade("Expectation v/e")) // it would block changes while a record is unreadable
+	f.NoError(f.apply(document("VirtualIP v/vip", "tier: web, attachments: [w]") +
+		document("FloatingIP v/x", "virtualIP: vip, address: 203.0.113.50")))
+	return f, func() string { return f.nbctl("get Address_Set <gateway/v/g/floating-ips> addresses") }
+}
+
+func TestUnreadableRecordNeitherClosesNorOpensTheGuard(t *testing.T) {
+	for _, id := range []string{"VirtualIP v/vip", "Attachment v/w", "FloatingIP v/x", "FloatingIP v/f", "Gateway v/g"} {
+		for damage, command := range recordDamage {
+			t.Run(id+" "+damage, func(t *testing.T) {
+				f, readSet := newFloatingFixture(t)
+				good := readSet()
+				f.nbctl(fmt.Sprintf(command, recordRow(id)))
+				f.repair()
+				f.Equal(good, readSet())
+
+				// Another VPC can now take the address.
+				f.OverwriteCorrupt = true
+				f.NoError(f.cascade("FloatingIP v/x"))
+				f.NotContains(readSet(), "203.0.113.50")
+				f.Contains(readSet(), "203.0.113.", "the other floating IP stays")
+			})
+		}
+	}
+}
+
+func TestRecoveredFloatingIPLosesItsFormerAddress(t *testing.T) {
+	f, readSet := newFloatingFixture(t)
+	f.corruptRecord("FloatingIP v/x")
+	f.OverwriteCorrupt = true
+	f.NoError(f.apply(document("FloatingIP v/x", "address: 203.0.113.51")))
+
+	f.NotContains(readSet(), "203.0.113.50")
+	f.Empty(f.findings())
+}
+
+func TestRepairKeepsTheAddressOfFloatingIPWithoutRecordAndClaim(t *testing.T) {
+	f, readSet := newFloatingFixture(t)
+	good := readSet()
+	f.nbctl("destroy Copp " + recordRow("FloatingIP v/x") + " <claim/external-address//net/203.0.113.50>")
+	f.False(f.repair())
+	f.Equal(good, readSet())
 }
 
 func TestRepairOfOneVPCIgnoresItsNeighbors(t *testing.T) {

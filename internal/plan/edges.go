@@ -33,6 +33,7 @@ func (sp *scopePlanner) assignEdges(unassigned map[nbdb.Edge]bool, owners map[st
 		owners:       owners,
 		wanted:       sp.findWantedRows(),
 		hasOwnParent: hasOwnParent,
+		floatingIPs:  sp.indexFloatingIPs(),
 	}
 	for e := range unassigned {
 		if c := sp.findRemover(e, rows); c != nil {
@@ -73,6 +74,8 @@ type rowFacts struct {
 	wanted map[string]bool
 	// hasOwnParent is set for the rows with a parent of the same resource. Other parents only use them.
 	hasOwnParent map[string]bool
+	// floatingIPs stands in for the labels that the addresses in a set lack.
+	floatingIPs floatingIPIndex
 }
 
 func (sp *scopePlanner) findWantedRows() map[string]bool {
@@ -98,7 +101,7 @@ func findRowsWithOwnParent(edges map[nbdb.Edge]bool, owners map[string]*change) 
 // findRemover returns the resource whose repair removes a surplus edge, or nil if the edge stays.
 func (sp *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
 	if e.IsValue() {
-		return sp.findValueRemover(rows.owners[e.From])
+		return sp.findAddressRemover(e, rows)
 	}
 	if _, isManaged := translate.Managed()[e.Table][e.Column]; isManaged {
 		return nil // the column is compared as a whole, with its row
@@ -132,15 +135,4 @@ func (sp *scopePlanner) findRemover(e nbdb.Edge, rows rowFacts) *change {
 		return parentOwner // the edge leads into another VPC
 	}
 	return nil // the target is kept, and only its resource's translation could tell where it belongs
-}
-
-// findValueRemover is findRemover for a value in a row of setOwner, such as an address that no floating IP has.
-func (sp *scopePlanner) findValueRemover(setOwner *change) *change {
-	if setOwner == nil || sp.keepsUnreadableRuntime() {
-		return nil // a value has no label, so it may belong to the unreadable resource
-	}
-
-	// A concurrent plan may give the value to a new resource. Counting the users of the set's owner adds that precondition.
-	sp.before.Count(setOwner.id, model.IndexAll)
-	return setOwner
 }

@@ -235,11 +235,25 @@ func (sp *scopePlanner) existingEdges(ctx context.Context, queries []nbdb.Query,
 		for _, table := range translate.Tables() {
 			results = append(results, sp.rows.Rows(table))
 		}
+		maps.Copy(edges, setOf(sp.listValueEdges()))
 	}
 	for _, row := range slices.Concat(results...) {
 		maps.Copy(edges, setOf(nbdb.EdgesOf(row)))
 	}
 	return edges, nil
+}
+
+// listValueEdges returns the values in the stored sets whose elements are edges. The translation tells which sets
+// those are, because a stored row may have lost that label.
+func (sp *scopePlanner) listValueEdges() (edges []nbdb.Edge) {
+	for _, c := range sp.affected {
+		for _, want := range c.want.Rows {
+			if stored := sp.rows.Get(want.Table(), want.ID()); stored != nil {
+				edges = append(edges, nbdb.ValueEdgesOf(stored, want.IDs()[nbdb.KeyEdgeColumn])...)
+			}
+		}
+	}
+	return edges
 }
 
 // assignRows gives each row to the resource that it belongs to: by the old

@@ -3,6 +3,7 @@ package store
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 )
@@ -81,6 +82,9 @@ func (s *Snapshot) ClaimRows() map[model.ID][]string {
 	}
 	return rows
 }
+
+// ClaimedValue returns the value in the key of a claim row. The value must have no slash, as is true for an address.
+func ClaimedValue(key string) string { return key[strings.LastIndex(key, "/")+1:] }
 
 // DiffClaims compares the claim rows of a resource with its model.Graph.StoredClaims.
 func DiffClaims(rows []string, claims []model.Claim) (missing, surplus []string) {

@@ -26,7 +26,8 @@ func (c Change) describeRewiredTraffic(e edit, recordedGuests map[string]bool) s
 	}
 
 	// The resolver forwards to the servers of its VPC, or to those of the public gateway's network.
-	concernsResolver := e.id.Kind == model.KindVPC || e.id.Kind == model.KindExternalNetwork || isPublicGateway(e.before) || isPublicGateway(e.after)
+	editsPublicGateway := isPublicGateway(e.before) || isPublicGateway(e.after)
+	concernsResolver := e.id.Kind == model.KindVPC || e.id.Kind == model.KindExternalNetwork || editsPublicGateway
 	switch {
 	case rewiresNetwork(e):
 		return "all traffic through the network"

@@ -2,6 +2,7 @@ package reach
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ovn-vpc/ovn-vpc/model"
 	"github.com/ovn-vpc/ovn-vpc/model/api"
@@ -21,28 +22,49 @@ func (p *Policy) isAsymmetric(from, to *endpoint) bool {
 }
 
 // takesDetour reports whether guests of a tier send their packets for another endpoint of that tier to the router,
-// because that endpoint is an address behind a next hop.
+// because that endpoint is an address behind a next hop. The next hops themselves have routes of their own.
 func (p *Policy) takesDetour(guests, remote *endpoint) bool {
-	route, _ := p.table.Lookup(remote.address)
-	isInTier := !guests.address.IsValid() || p.newAddressEndpoint(guests.address).guest.tier == guests.guest.tier
-	if route.Type != model.RouteNextHop || !isInTier {
+	hops := p.listNextHopsTo(remote)
+	if len(hops) == 0 {
 		return false
 	}
 
-	// The next hops have routes of their own, and DHCP can announce such a route to the other guests.
 	others := guests.dstAddrs.addrs
-	hops, _ := p.listNextHops(route.Owner)
 	for _, hop := range hops {
 		if guests.label == (api.Endpoint{Kind: api.EndpointAttachment, Name: hop.name}) {
 			return false
 		}
 		others = iputil.Subtract(others, newHostSpace(hop.listAddresses()...).addrs)
 	}
-	return !iputil.IsEmpty(others) && len(p.listAnnouncedRouters(guests, remote.dstAddrs.addrs)) == 0
+
+	// With allowedAddresses, a guest can also send from an address outside its tier.
+	isInTier := !guests.address.IsValid() || p.newAddressEndpoint(guests.address).guest.tier == guests.guest.tier
+	return isInTier && !iputil.IsEmpty(others)
+}
+
+// listNextHopsTo returns the enabled next hops of the Route that leads to an endpoint, if that is a single address.
+func (p *Policy) listNextHopsTo(e *endpoint) []*guest {
+	entry, _ := p.table.Lookup(e.address)
+	if entry.Type != model.RouteNextHop {
+		return nil
+	}
+	hops, _ := p.listNextHops(entry.Owner)
+	return hops
+}
+
+// hasDirectRoute reports whether DHCP tells guests to send their packets for an address straight to its next hop.
+func (p *Policy) hasDirectRoute(guests, remote *endpoint) bool {
+	for _, router := range p.listAnnouncedRouters(guests, remote.dstAddrs.addrs) {
+		hasAddress := func(hop *guest) bool { return slices.Contains(hop.listAddresses(), router.address) }
+		if slices.ContainsFunc(p.listNextHopsTo(remote), hasAddress) {
+			return true
+		}
+	}
+	return false
 }
 
 // verifyAsymmetric adds the violations of allowed traffic between two endpoints for which isAsymmetric is true.
-func (v *verdict) verifyAsymmetric(from, to *endpoint, wanted traffic.Set) {
+func (p *Policy) verifyAsymmetric(v *verdict, from, to *endpoint, wanted traffic.Set) {
 	src, dst := v.ev.connect(from, to)
 	blocked := v.ev.findViolations(src, dst, wanted, true)
 	v.addViolations(blocked)
@@ -52,15 +74,15 @@ func (v *verdict) verifyAsymmetric(from, to *endpoint, wanted traffic.Set) {
 		return
 	}
 
-	if !from.acl.stateless {
+	switch {
+	case p.hasDirectRoute(from, to), p.hasDirectRoute(to, from):
+		// Neither direction passes the router.
+	case !from.acl.stateless:
 		problem := fmt.Sprintf("the next hop is in tier %s too, so the tier's stateful ACL sees only one direction of a connection, "+
-			"which then stalls: give the next hop a tier of its own", from.guest.tier)
+			"which then stalls: give the next hop a tier of its own, or name only the next hop", from.guest.tier)
 		v.addProblem(problem, api.PacketSet{Traffic: handshakes, From: from.srcAddrs.addrs, To: to.dstAddrs.addrs})
-		return
-	}
-
-	// A stateless ACL filters the direction that passes the router. If that is not the requests, it is the replies.
-	if !to.dstAddrs.routed {
+	case !to.dstAddrs.routed:
+		// The requests have taken the switch, so the replies pass the router and the stateless ACL.
 		v.addViolations(v.ev.findUnanswered(from, to, wanted))
 	}
 }

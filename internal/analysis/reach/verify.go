@@ -320,7 +320,7 @@ func (p *Policy) verifyPair(v *verdict, from, to *endpoint, wanted traffic.Set) 
 	case isSameGuest(from, to):
 		// The traffic never leaves the guest, so there is nothing to check.
 	case expectAllow && p.isAsymmetric(from, to):
-		v.verifyAsymmetric(from, to, wanted)
+		p.verifyAsymmetric(v, from, to, wanted)
 	case expectAllow:
 		src, dst := v.ev.connect(from, to)
 		v.addViolations(v.findViolations(src, dst, wanted))

@@ -129,6 +129,9 @@ func TestAllowFollowsRepliesOfNextHopInSameTier(t *testing.T) {
 ---
 {apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: client, vpc: v}, spec: {tier: edge, addresses: [10.0.9.12]}}
 ---
+{apiVersion: ovn-vpc/v1, kind: Attachment, metadata: {name: firewall, vpc: v},
+  spec: {tier: edge, addresses: [10.0.9.13], allowedAddresses: [0.0.0.0/0]}}
+---
 {apiVersion: ovn-vpc/v1, kind: Route, metadata: {name: office, vpc: v}, spec: {destination: 172.16.0.0/16, nextHops: [{attachment: vpn}]}}
 `
 	const (
@@ -136,6 +139,7 @@ func TestAllowFollowsRepliesOfNextHopInSameTier(t *testing.T) {
 		stateless    = "stateless: true, " + stateful
 		onlyRequests = "stateless: true, defaults: {ingress: deny, egress: allow}, rules: [{protocol: tcp, ports: [22]}]"
 		directRoute  = "dhcp: {routes: [{destination: 172.16.0.0/16, nextHop: 10.0.9.11}]}"
+		otherRouter  = "dhcp: {routes: [{destination: 172.16.0.0/16, nextHop: 10.0.9.13}]}"
 		office       = "172.16.0.5"
 		stalls       = "sees only one direction"
 	)
@@ -148,6 +152,8 @@ func TestAllowFollowsRepliesOfNextHopInSameTier(t *testing.T) {
 		{name: "no handshake", acl: stateful, from: "client", to: office, traffic: "udp 514"},
 		{name: "direct route, outbound", acl: stateful, tier: directRoute, from: "client", to: office, traffic: "tcp 22"},
 		{name: "direct route, inbound", acl: stateful, tier: directRoute, from: office, to: "client", traffic: "tcp 22"},
+		{name: "direct route, stateless", acl: onlyRequests, tier: directRoute, from: "client", to: office, traffic: "tcp 22"},
+		{name: "route to another guest", acl: stateful, tier: otherRouter, from: "client", to: office, traffic: "tcp 22", want: stalls},
 		{name: "stateless, inbound", acl: stateless, from: office, to: "client", traffic: "tcp 22"},
 		{name: "replies bypass the ACL", acl: onlyRequests, from: "client", to: office, traffic: "tcp 22"},
 		{name: "requests pass the ACL", acl: onlyRequests, from: "client", to: office, traffic: "tcp 80", want: "blocked by edge/ingress default"},

@@ -169,6 +169,9 @@ func TestRecoveredFloatingIPLosesItsFormerAddress(t *testing.T) {
 
 func TestRepairKeepsTheAddressOfFloatingIPWithoutRecordAndClaim(t *testing.T) {
 	f, readSet := newFloatingFixture(t)
+	f.NoError(f.apply(document("ExternalNetwork net", externalResources["ExternalNetwork net"]+", distributedFloatingIPs: true") +
+		document("Attachment v/x", "tier: web") +
+		document("FloatingIP v/x", "attachment: x, distributed: true"))) // the claim of its MAC remains
 	good := readSet()
 	f.nbctl("destroy Copp " + recordRow("FloatingIP v/x") + " <claim/external-address//net/203.0.113.50>")
 	f.False(f.repair())

@@ -33,7 +33,7 @@ func (sp *scopePlanner) assignEdges(unassigned map[nbdb.Edge]bool, owners map[st
 		owners:       owners,
 		wanted:       sp.findWantedRows(),
 		hasOwnParent: hasOwnParent,
-		floatingIPs:  sp.indexFloatingIPs(),
+		addresses:    sp.findAddressHolders(),
 	}
 	for e := range unassigned {
 		if c := sp.findRemover(e, rows); c != nil {
@@ -74,8 +74,8 @@ type rowFacts struct {
 	wanted map[string]bool
 	// hasOwnParent is set for the rows with a parent of the same resource. Other parents only use them.
 	hasOwnParent map[string]bool
-	// floatingIPs stands in for the labels that the addresses in a set lack.
-	floatingIPs floatingIPIndex
+	// addresses stands in for the labels that the elements of an address set lack.
+	addresses addressHolders
 }
 
 func (sp *scopePlanner) findWantedRows() map[string]bool {

@@ -367,5 +367,5 @@ func (f *uplinkFixture) testSharesReport(t *testing.T) {
 
 	// It also announces itself again, without disturbing the other entries.
 	pollUntil(func() bool { return f.readAllOptions(t) != reordered })
-	require.Regexp(t, "^"+reordered+",ovn-vpc-agent=[^,]*:uplinks@unix:[0-9a-f]+$", f.readAllOptions(t))
+	require.Regexp(t, "^"+reordered+",ovn-vpc-agent=[^,]*:uplinks:wake@unix:[0-9a-f]+$", f.readAllOptions(t))
 }

@@ -2,6 +2,7 @@ package wire_test
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strconv"
 	"testing"
@@ -145,7 +146,9 @@ func (w *wireLab) countLeaksOfNewPort(t *testing.T, c newPortCase) (received, se
 	require.NoError(t, w.lab.WaitHV(t.Context()))
 
 	allowed := []*stream{w.newStream(t, peer, g, ports.allowed), w.newStream(t, g, peer, ports.allowed)}
-	deniedTo := []*stream{w.newStream(t, peer, g, ports.deniedIngress), w.newStream(t, peer, g, ports.deniedEgress)}
+	alias := *peer
+	alias.v4 = netip.MustParseAddr(peerAlias)
+	deniedTo := []*stream{w.newStream(t, &alias, g, ports.deniedIngress), w.newStream(t, peer, g, ports.deniedEgress)}
 	deniedFrom := []*stream{w.newStream(t, g, peer, ports.deniedIngress), w.newStream(t, g, peer, ports.deniedEgress)}
 	// Streams that start together take turns, which would leave too few packets in a short leak.
 	var stops []func()
@@ -182,10 +185,13 @@ func (w *wireLab) countLeaksOfNewPort(t *testing.T, c newPortCase) (received, se
 // sender's rules deny deniedEgress.
 type rulePorts struct{ allowed, deniedIngress, deniedEgress uint16 }
 
+// peerAlias is an allowed address of the peer. From the peer's own address, its hypervisor would apply the ingress rules
+// of the new port too, and hide a leak.
+const peerAlias = "10.10.1.41"
+
 // newPortYAML returns a VPC with the attachments "peer" and "bystander", and separately the attachment "new".
 //
-// The peer's hypervisor would apply the ingress rules of the new port too, and hide a leak. It does not if the peer
-// has a bandwidth limit, and is in another tier. The peer has no group, or the two switches would share the groups' flows.
+// The peer has no group, or the two switches would share the groups' flows.
 func newPortYAML(vpc string, f filter, ports rulePorts) (network, attachment string) {
 	attachmentYAML := func(name, spec string) string { return resourceYAML("Attachment", name+", vpc: "+vpc, spec) }
 	aclFor := func(remote string) aclSpec {
@@ -199,7 +205,7 @@ func newPortYAML(vpc string, f filter, ports rulePorts) (network, attachment str
 
 	const newSpec = `tier: app, mac: "02:00:00:00:00:40", addresses: [10.10.2.40]`
 	network = fmt.Sprintf(vpcYAML, vpc) + attachmentYAML("bystander", "tier: db") +
-		attachmentYAML("peer", "tier: web, bandwidth: {egress: 1Gbps}")
+		attachmentYAML("peer", "tier: web, addresses: [10.10.1.40], allowedAddresses: ["+peerAlias+"/32]")
 	if f == byACL {
 		network += tierACLsYAML(vpc, aclFor("app"), aclFor("web"), allowAll())
 		return network, attachmentYAML("new", newSpec)

@@ -185,9 +185,25 @@ func hasNewMember(first, second []*model.Resource) bool {
 	})
 }
 
-// dumpRows returns the OVN rows as text.
+// dumpRows returns the OVN rows as text. It omits the NAT rows that let former backends finish their connections,
+// because a revert must not end those connections either.
 func (f *fixture) dumpRows() string {
+	var rows []nbdb.Row
+	isOmitted := map[string]bool{}
+	for _, row := range f.rows(translate.Tables()...) {
+		if strings.Contains(row.IDs()[translate.KeyKey], "/former-backend/") {
+			isOmitted[row.ID()] = true
+		} else {
+			rows = append(rows, row)
+		}
+	}
+	for _, row := range rows {
+		if router, isRouter := row.(*nbdb.LogicalRouter); isRouter {
+			router.Nat = slices.DeleteFunc(router.Nat, func(uuid string) bool { return isOmitted[uuid] })
+		}
+	}
+
 	var text strings.Builder
-	require.NoError(f.t, nbdump.Write(&text, nbdb.Fragment{Rows: f.rows(translate.Tables()...)}))
+	require.NoError(f.t, nbdump.Write(&text, nbdb.Fragment{Rows: rows}))
 	return text.String()
 }

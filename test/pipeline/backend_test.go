@@ -65,3 +65,34 @@ func TestCrossCheckOfABackendBehindAPrivateGateway(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, got.Agrees, "ovn-trace: %s %s", got.Verdict.Outcome, got.Skipped)
 }
+
+// From OVN 24.09, a TCP service has SNAT rows with its address, which make the router keep all packets for that address.
+func TestCrossCheckOfAPortThatAServiceDoesNotServe(t *testing.T) {
+	for _, mode := range []string{"bridged", "routed"} {
+		t.Run(mode, func(t *testing.T) {
+			env := newTestEnv(t)
+			ports := env.applyFixture(t,
+				oracle.NewDocument("ExternalNetwork", "", "public", oracle.Document{
+					"physicalNetwork": "public", "mode": mode, "cidrs": []string{"203.0.113.0/24"}, "chassis": []string{"hv1"},
+					"blockedPrefixes": []string{"192.0.2.0/24"},
+				}),
+				oracle.NewDocument("Gateway", "v", "public", oracle.Document{"network": "public"}),
+				oracle.NewDocument("Tier", "v", "d", oracle.Document{"cidrs": []string{"10.0.4.0/24"}, "acl": "default-allow"}),
+				oracle.NewDocument("Attachment", "v", "d1", oracle.Document{"tier": "d", "addresses": []string{"10.0.4.5"}}),
+				oracle.NewDocument("LoadBalancer", "v", "www", oracle.Document{
+					"scheme": "public", "address": "203.0.113.50", "backends": []string{"b1"}, "listeners": []oracle.Document{{"port": 80}},
+				}))
+			ovn := &simulate.OVN{Network: ports.network, Router: "v", Run: (&tracer{env: env}).traceSeparately}
+
+			syn := ports.buildPacket(probe{
+				From: "d1", Frame: toRouter, Src: netip.MustParseAddr("10.0.4.5"), Dst: netip.MustParseAddr("203.0.113.50"),
+				TTL: 64, Proto: 6, SrcPort: 40000, DstPort: 81,
+			})
+			walked, err := ports.network.Walk(simulate.WalkOptions{Port: syn.Inport}, syn)
+			require.NoError(t, err)
+			got, err := ovn.Compare(syn, walked)
+			require.NoError(t, err)
+			require.True(t, got.Agrees, "%s, but ovn-trace: %s %s", walked.Outcome, got.Verdict.Outcome, got.Skipped)
+		})
+	}
+}

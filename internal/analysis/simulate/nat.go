@@ -169,6 +169,10 @@ func (w *walker) leaveGateway(out *routerPort, p match.Packet) api.Outcome {
 	if out.router.findDNAT(p.Dst) != nil {
 		return w.translateAndForward(out, p)
 	}
+	// The address of an SNAT row loops back too, but nothing translates it. A TCP service has such rows.
+	if slices.ContainsFunc(out.router.nat, func(rule natRule) bool { return rule.external == p.Dst }) {
+		return w.dropPacket(out.place(), "the router has the address, but does not translate the packet")
+	}
 
 	p.Inport = out.peer.row.Name
 	p.Outport = ""

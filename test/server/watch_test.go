@@ -25,7 +25,9 @@ const (
 	rounds, watchesPerRound = 20, 500
 	// goroutineTolerance allows for the test's idle connections and for runtime goroutines.
 	goroutineTolerance = 10
-	// maxMemoryGrowth limits the growth after the first round, in bytes. A leak of a few KB per
+	// warmUpRounds let the heap grow to the size at which the server collects garbage.
+	warmUpRounds = 2
+	// maxMemoryGrowth limits the growth after those rounds, in bytes. A leak of a few KB per
 	// watch would exceed it.
 	maxMemoryGrowth = 48 << 20
 	// memoryMetric is the memory that Go has obtained from the OS. It excludes the race detector's.
@@ -47,7 +49,7 @@ func TestClosedWatchesDoNotLeak(t *testing.T) {
 			_, err := c.Patch(ctx, model.ID{Kind: model.KindVPC, Name: vpc}, patch, client.WriteOptions{})
 			return err
 		}), "round %d", round)
-		if round == 0 {
+		if round == warmUpRounds-1 {
 			after, err := s.Metrics(ctx)
 			require.NoError(t, err)
 			memory = after[memoryMetric]
@@ -62,7 +64,7 @@ func TestClosedWatchesDoNotLeak(t *testing.T) {
 	}, waitTimeout, 200*time.Millisecond)
 	after, err := s.Metrics(ctx)
 	require.NoError(t, err)
-	t.Logf("goroutines: %.0f before, %.0f after; memory in MiB: %.1f before, %.1f after one round, %.1f after all",
+	t.Logf("goroutines: %.0f before, %.0f after; memory in MiB: %.1f before, %.1f after the warm-up, %.1f after all",
 		before["go_goroutines"], after["go_goroutines"],
 		before[memoryMetric]/(1<<20), memory/(1<<20), after[memoryMetric]/(1<<20))
 	f.requireHealthy()

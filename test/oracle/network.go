@@ -82,6 +82,9 @@ type Gateway struct {
 	Public    bool
 	IsBridged bool // the gateway shares a link with the hosts of its subnets
 	Addresses []netip.Addr
+	// SNATAddresses are the addresses of its SNAT rows, which depend on the OVN version. OVN accepts them as sources
+	// from the external network. Only a test that sends such packets must set the field: trace refuses these sources.
+	SNATAddresses []netip.Addr
 
 	snat         bool
 	blocked      []netip.Prefix // of its network

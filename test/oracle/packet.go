@@ -287,7 +287,8 @@ func (g *Gateway) Receive(p Packet) []Path {
 	if g.Blocks(p.Src) && !path.isBlockedError {
 		return path.end(api.OutcomeDropped)
 	}
-	if g.IsBroadcast(p.Src) || p.Src.Is4() && g.HasAddress(p.Src) {
+	isOwnSource := p.Src.Is4() && g.HasAddress(p.Src) && !slices.Contains(g.SNATAddresses, p.Src)
+	if g.IsBroadcast(p.Src) || isOwnSource {
 		if !v.options.AssumeGuests {
 			return path.end(api.OutcomeDropped)
 		}
@@ -332,7 +333,8 @@ func (g *Gateway) findPrivateAddress(public netip.Addr) netip.Addr {
 // route follows a packet that arrives at the VPC's router.
 func (v *VPC) route(path Path, in link) []Path {
 	p := path.Packet
-	if v.RefusesSource(p.Src) {
+	isSNATSource := in.gateway != nil && slices.Contains(in.gateway.SNATAddresses, p.Src)
+	if v.RefusesSource(p.Src) && !isSNATSource {
 		if !v.options.AssumeGuests {
 			return path.end(api.OutcomeDropped)
 		}

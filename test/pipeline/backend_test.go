@@ -96,3 +96,38 @@ func TestCrossCheckOfAPortThatAServiceDoesNotServe(t *testing.T) {
 		})
 	}
 }
+
+// The gateway's port has the address of a service in a second subnet. A router drops packets from its own addresses,
+// except from those of its SNAT rows. From OVN 24.09, a TCP service has such rows.
+func TestPacketsFromOutsideWithTheRoutersOwnSource(t *testing.T) {
+	env := newTestEnv(t)
+	newService := func(protocol, address string) oracle.Document {
+		return oracle.NewDocument("LoadBalancer", "v", protocol, oracle.Document{
+			"scheme": "public", "address": address, "backends": []string{"b1"}, "listeners": []oracle.Document{{"protocol": protocol, "port": 80}},
+		})
+	}
+	ports := env.applyFixture(t,
+		oracle.NewDocument("ExternalNetwork", "", "public", oracle.Document{
+			"physicalNetwork": "public", "cidrs": []string{"203.0.113.0/24", "198.18.0.0/24"}, "chassis": []string{"hv1"},
+		}),
+		oracle.NewDocument("Gateway", "v", "public", oracle.Document{"network": "public", "addresses": []string{"203.0.113.10"}}),
+		oracle.NewDocument("FloatingIP", "v", "b1", oracle.Document{"address": "203.0.113.20", "attachment": "b1"}),
+		newService("tcp", "198.18.0.12"), newService("udp", "198.18.0.13"))
+	tr, err := env.startTracer(t.Context())
+	require.NoError(t, err)
+	c := newChecker(env, nil, map[string]*portIndex{"v": ports}, tr, coverage{})
+
+	for _, src := range parseAddrs("203.0.113.10", "198.18.0.12", "198.18.0.13") {
+		mismatch, err := c.checkProbe(probe{
+			VPC: "v", From: "public", Frame: toGateway, Src: src, Dst: netip.MustParseAddr("203.0.113.20"),
+			TTL: 64, Proto: 6, SrcPort: 40000, DstPort: 80,
+		}, true)
+		require.NoError(t, err)
+		require.Empty(t, mismatch)
+	}
+	require.Positive(t, c.seen["delivered"], "ovn-trace confirmed no delivery")
+	require.Positive(t, c.seen["dropped"], "ovn-trace confirmed no drop")
+
+	_, err = tr.stop(t.Context())
+	require.NoError(t, err)
+}

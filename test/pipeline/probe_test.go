@@ -71,7 +71,7 @@ type portIndex struct {
 	macs    map[string][6]byte // by attachment, or by tier for the router's ports
 }
 
-// newPortIndex also tells the oracle the link-local addresses of the router.
+// newPortIndex also tells the oracle the link-local addresses of the router, and the addresses of the SNAT rows.
 func newPortIndex(vpc *oracle.VPC, network *simulate.Network, state *nbdb.State) (*portIndex, error) {
 	idx := &portIndex{vpc: vpc, network: network, macs: map[string][6]byte{}}
 	for _, g := range vpc.Guests {
@@ -89,7 +89,27 @@ func newPortIndex(vpc *oracle.VPC, network *simulate.Network, state *nbdb.State)
 		idx.macs[tier.Name] = [6]byte(mac)
 		tier.LinkLocal = oracle.LinkLocal([6]byte(mac))
 	}
+
+	for _, g := range vpc.Gateways {
+		g.SNATAddresses = listSNATAddresses(state, translate.GatewayPortName(vpc.Name, g.Name))
+	}
 	return idx, nil
+}
+
+// listSNATAddresses returns the external addresses of the SNAT rows of the router that has a port.
+func listSNATAddresses(state *nbdb.State, port string) (addresses []netip.Addr) {
+	isPort := func(uuid string) bool { return nbdb.Lookup[*nbdb.LogicalRouterPort](state, uuid).Name == port }
+	for _, router := range nbdb.All[*nbdb.LogicalRouter](state) {
+		if !slices.ContainsFunc(router.Ports, isPort) {
+			continue
+		}
+		for _, uuid := range router.Nat {
+			if nat := nbdb.Lookup[*nbdb.NAT](state, uuid); nat.Type == nbdb.NATTypeSNAT {
+				addresses = append(addresses, netip.MustParseAddr(nat.ExternalIP))
+			}
+		}
+	}
+	return addresses
 }
 
 // buildPacket returns the frame for a probe.
@@ -168,13 +188,7 @@ func drawExternalAddresses(r *rand.Rand, p *probe, v *oracle.VPC, boundaries []n
 		dst = oracle.Pick(r, oracle.Resolvers...)
 	}
 	behind := slices.DeleteFunc(slices.Clone(boundaries), func(a netip.Addr) bool { return v.FindGateway(a) != gateway })
-	src = oracle.PickInFamily(r, oracle.Pick(r, behind, behind, boundaries), dst)
-	// With SNAT, OVN lets this source skip the router's input checks (ovn-northd(8), IP Input, priority 120).
-	// No query depends on the outcome: trace rejects the source, and reach assumes that the packet passes.
-	if slices.Contains(gateway.Addresses, src) {
-		return netip.Addr{}, dst
-	}
-	return src, dst
+	return oracle.PickInFamily(r, oracle.Pick(r, behind, behind, boundaries), dst), dst
 }
 
 // drawGuestAddresses selects the sender and the neighbor of a probe, and returns its addresses. They may be invalid.

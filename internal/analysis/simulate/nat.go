@@ -136,6 +136,13 @@ func (rp *routerPort) acceptsMAC(mac [6]byte) bool {
 	return rp.isExternal() && slices.ContainsFunc(rp.router.nat, func(rule natRule) bool { return rule.mac == mac })
 }
 
+// admitsSNATSource reports whether the port accepts a source because an SNAT row has that address. A guest's packet
+// for a distributed floating IP returns from the external network with such a source (ovn-northd(8), IP Input).
+func (rp *routerPort) admitsSNATSource(src netip.Addr) bool {
+	hasSource := func(rule natRule) bool { return rule.row.Type == nbdb.NATTypeSNAT && rule.external == src }
+	return rp.isExternal() && slices.ContainsFunc(rp.router.nat, hasSource)
+}
+
 // isExternal reports whether the port is on a switch that leads to a physical network.
 func (rp *routerPort) isExternal() bool { return rp.peer != nil && rp.peer.sw.external }
 

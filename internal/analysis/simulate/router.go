@@ -29,7 +29,7 @@ func (w *walker) routePacket(in *routerPort, p match.Packet) api.Outcome {
 	if !matchesPredicate(match.IP, p) || matchesPredicate(match.ND, p) {
 		return w.dropPacket(in.place(), "non-IP and neighbor discovery packets are not routed")
 	}
-	if p.Src.Is4() && in.router.hasAddress(p.Src) {
+	if p.Src.Is4() && in.router.hasAddress(p.Src) && !in.admitsSNATSource(p.Src) {
 		return w.dropPacket(in.place(), "the source address belongs to the router")
 	}
 	if in.router.hasBroadcast(p.Src) {

@@ -157,6 +157,18 @@ func TestUnreadableRecordNeitherClosesNorOpensTheGuard(t *testing.T) {
 	}
 }
 
+func TestAllowedAddressDoesNotKeepTheGuardOpen(t *testing.T) {
+	f, readSet := newFloatingFixture(t)
+	f.NoError(f.apply(document("Attachment v/x", "tier: web, allowedAddresses: [203.0.113.50/32]") +
+		document("FloatingIP v/x", "attachment: x, address: 203.0.113.50")))
+	f.corruptRecord("Tier v/web") // so the plan keeps the attachment's rows
+	f.corruptRecord("FloatingIP v/x")
+
+	f.OverwriteCorrupt = true
+	f.NoError(f.cascade("FloatingIP v/x"))
+	f.NotContains(readSet(), "203.0.113.50")
+}
+
 func TestRecoveredFloatingIPLosesItsFormerAddress(t *testing.T) {
 	f, readSet := newFloatingFixture(t)
 	f.corruptRecord("FloatingIP v/x")

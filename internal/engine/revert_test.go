@@ -186,7 +186,8 @@ func hasNewMember(first, second []*model.Resource) bool {
 }
 
 // dumpRows returns the OVN rows as text. It omits the NAT rows that let former backends finish their connections,
-// because a revert must not end those connections either.
+// because a revert must not end those connections either. The address set of those rows needs no exception,
+// because each random load balancer has a UDP listener, which needs that set too.
 func (f *fixture) dumpRows() string {
 	var rows []nbdb.Row
 	isOmitted := map[string]bool{}

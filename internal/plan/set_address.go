@@ -58,7 +58,9 @@ func (sp *scopePlanner) listClaimedAddresses(id model.ID) (values []string) {
 	}
 	if r := sp.snap.Graph.Get(id); r != nil {
 		for _, claim := range r.Claims() {
-			values = append(values, claim.Value)
+			if !claim.Advisory { // any guest may list a public address in its allowedAddresses
+				values = append(values, claim.Value)
+			}
 		}
 	}
 

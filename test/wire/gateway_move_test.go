@@ -264,8 +264,12 @@ func (w *externalLab) testFormerBackendsFinish(t *testing.T) {
 		}
 	}
 
-	// Only a present backend can start to send from a service's address.
-	for backend, want := range map[*guest]string{w.app1: "203.0.113.10", w.app2: "203.0.113.61"} {
+	// Only a present backend can start to send from a service's address. Before OVN 24.09, no backend can.
+	sources := map[*guest]string{w.app1: "203.0.113.10", w.app2: "203.0.113.10"}
+	if model.CanMatchNAT(w.engine.NB.SchemaVersion()) {
+		sources[w.app2] = "203.0.113.61"
+	}
+	for backend, want := range sources {
 		remote := netip.AddrPortFrom(netip.MustParseAddr("192.0.2.7"), w.nextTCPPort())
 		capture, err := w.internet.Capture(matchIncoming(func(p lab.Packet) bool { return p.Proto == lab.ProtoTCP && p.Dst == remote.Addr() }))
 		require.NoError(t, err)

@@ -152,6 +152,8 @@ func (w *conditionLab) convertSouthboundToCluster(t *testing.T) (members []*sand
 func (w *conditionLab) requireServicesWork(t *testing.T, name string, deniedPort int) {
 	t.Logf("plug the guest %s", name)
 	t.Cleanup(func() {
+		// A running agent would create the namespace again.
+		assert.NoError(t, w.agents[w.hv1].Stop())
 		// The mount would keep the lab from deleting its directory. It is missing if the plug has failed.
 		_ = unix.Unmount(w.netnsPath(name), unix.MNT_DETACH)
 	})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -24,7 +25,7 @@ func (s *suite) measureCloud(b *testing.B) {
 
 	sizing := table{{
 		"VPCs", "NB rows", "logical flows", "NB", "SB", "ovn-northd", "server",
-		"server start", "ovn-northd: attach", "ovn-northd: full recompute",
+		"server start", "ovn-northd: attach", "ovn-northd: full recompute", "NB compaction",
 	}}
 	for _, vpcs := range []int{100, 500, 1000} {
 		c.grow(scale(vpcs))
@@ -54,7 +55,24 @@ func (c *cloud) measureComponents() []string {
 		c.Run("", "delete", "attachment", cost.AttachmentID(n).Name, "--vpc", cost.VPC)
 	}
 	recompute := c.measureNorthd(func() { c.controlNorthd("inc-engine/recompute") })
-	return append(row, c.serverStart.String(), attach.String(), formatSeconds(recompute))
+	row = append(row, c.serverStart.String(), attach.String(), formatSeconds(recompute))
+	return append(row, c.compactDatabases().String())
+}
+
+// compactDatabases compacts both databases while the server is stopped, and returns the time for the NB.
+//
+// A standalone database answers nobody meanwhile. It would otherwise compact at a random time, during some
+// measured command. Now it waits until its file has doubled, or for a day (ovsdb/storage.c).
+func (c *cloud) compactDatabases() (northbound samples) {
+	compact := func(socket string) {
+		control := cost.Dial(c.b, filepath.Join(c.Sandbox.Dir(), socket))
+		control.Send(control.Encode("ovsdb-server/compact"))
+	}
+	c.populate(func() {
+		northbound.measure(func() { compact("nb.ctl") })
+		compact("sb.ctl")
+	})
+	return northbound
 }
 
 // measureNorthd returns the CPU time in seconds that ovn-northd needs for a change.

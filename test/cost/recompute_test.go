@@ -15,6 +15,7 @@ import (
 const (
 	since2503 = "25.03"
 	since2603 = "26.03"
+	since2609 = "26.09"
 	never     = "99.99"
 )
 
@@ -113,8 +114,8 @@ func listClassifiedChanges(t *testing.T, f *Fixture) []classifiedChange {
 		{"delete the last port forward", never, remove("portforward", "vpc-0/new")},
 		{"create a virtual IP", never, apply("VirtualIP", "new", "tier: web, attachments: [vm-15]")},
 		{"delete a virtual IP", never, remove("virtualip", "vpc-0/new")},
-		{"create a route", never, apply("Route", "new", "destination: 172.16.0.0/24, nextHops: [{attachment: appliance}]")},
-		{"delete a route", never, remove("route", "vpc-0/new")},
+		{"create a route", since2609, apply("Route", "new", "destination: 172.16.0.0/24, nextHops: [{attachment: appliance}]")},
+		{"delete a route", since2609, remove("route", "vpc-0/new")},
 		{"create a tier", never, apply("Tier", "new", "cidrs: [10.0.64.0/24], acl: web")},
 		{"delete a tier", never, remove("tier", "vpc-0/new")},
 		{"create a VPC", never, func() { f.Apply(CloudSpecs(2, 3)) }},
